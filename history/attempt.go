@@ -2,6 +2,7 @@ package history
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
@@ -20,22 +21,40 @@ type Attempt struct {
 	Error string
 	// Retry is the end of the back-off that followed. Zero: there was none.
 	Retry time.Time
+	// Release names the release of the user's code that ran it; empty if it has no name, or has not reported an end. It needs
+	// [EditionLevel].
+	Release string
 }
 
 func (a *Attempt) fields(c *pack.Codec) {
 	c.Array(pack.Count(3, !a.End.IsZero(), a.Error != "", !a.Retry.IsZero()), 3, 4, 5, 6)
 	pack.Number(c, &a.Number)
-	pack.Text(c, &a.Node)
+	a.hostField(c)
 	pack.Number(c, &a.Took)
 	c.Time(&a.End)
 	pack.Text(c, &a.Error)
 	c.Time(&a.Retry)
 }
 
+// hostField stores Node and Release in one text. Go workers of release 0.5 would refuse an event with one more field.
+func (a *Attempt) hostField(c *pack.Codec) {
+	const separator = "\x00"
+	host := a.Node
+	if a.Release != "" {
+		host += separator + a.Release
+	}
+	if pack.Text(c, &host); c.W != nil {
+		return
+	}
+	if a.Node, a.Release, _ = strings.Cut(host, separator); a.Release == "" {
+		a.Node = host
+	}
+}
+
 // Bytes returns about the size of the stored form.
 func (a *Attempt) Bytes() int {
 	const fixedBytes = 40 // the number, the duration and two times
-	return fixedBytes + len(a.Node) + len(a.Error)
+	return fixedBytes + len(a.Node) + len(a.Release) + len(a.Error)
 }
 
 // AbandonedTask is an activity whose outcome never gets into the history.

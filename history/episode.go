@@ -85,6 +85,8 @@ type Episode struct {
 	Release uint64
 	// OnGoWorker is set with Release if that is the release of a Go worker.
 	OnGoWorker bool
+	// ReleaseName is the name of that release, if it has one. It is also set beside an error that its code has caused.
+	ReleaseName string
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,

@@ -52,7 +52,7 @@ func (b *bar) attempts(all []history.Attempt, failure string) {
 			a.End, a.Error = b.end, failure
 		}
 		b.leadTo(int(a.Number), a.End.Add(-a.Took))
-		s := Segment{Phase: Running, Attempt: b.earlierAttempts + b.number, Node: a.Node, Error: a.Error}
+		s := Segment{Phase: Running, Attempt: b.earlierAttempts + b.number, Node: a.Node, Release: a.Release, Error: a.Error}
 		if a.Error != "" {
 			s.Phase = Failed
 		}

@@ -102,6 +102,7 @@ type Segment struct {
 	// Attempt is the attempt that is queued, runs or has failed, or that a back-off follows; 0: none.
 	Attempt int    `json:"attempt,omitempty"`
 	Node    string `json:"node,omitempty"`
+	Release string `json:"release,omitempty"` // see [history.Attempt]
 	Error   string `json:"error,omitempty"`
 }
 

@@ -1337,7 +1337,11 @@ type GetInstanceDetailResponse struct {
 	// earlier are the executions before this one whose histories are kept, oldest first.
 	Earlier []*EarlierExecution `protobuf:"bytes,13,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	// to_check are steps whose effect a person must check. They stay after the end.
-	ToCheck       []*StepToCheck `protobuf:"bytes,14,rep,name=to_check,json=toCheck,proto3" json:"to_check,omitempty"`
+	ToCheck []*StepToCheck `protobuf:"bytes,14,rep,name=to_check,json=toCheck,proto3" json:"to_check,omitempty"`
+	// release names the release of the user's code that ran the orchestrator last; empty if it has no name.
+	Release string `protobuf:"bytes,15,opt,name=release,proto3" json:"release,omitempty"`
+	// other_releases have run earlier turns, or attempts of activities.
+	OtherReleases []string `protobuf:"bytes,16,rep,name=other_releases,json=otherReleases,proto3" json:"other_releases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1466,6 +1470,20 @@ func (x *GetInstanceDetailResponse) GetEarlier() []*EarlierExecution {
 func (x *GetInstanceDetailResponse) GetToCheck() []*StepToCheck {
 	if x != nil {
 		return x.ToCheck
+	}
+	return nil
+}
+
+func (x *GetInstanceDetailResponse) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *GetInstanceDetailResponse) GetOtherReleases() []string {
+	if x != nil {
+		return x.OtherReleases
 	}
 	return nil
 }
@@ -1775,7 +1793,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x18GetInstanceDetailRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
-	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xfd\x04\n" +
+	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xbe\x05\n" +
 	"\x19GetInstanceDetailResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12@\n" +
 	"\x05state\x18\x02 \x01(\v2*.reprise.durabletask.v1.OrchestrationStateR\x05state\x12%\n" +
@@ -1793,7 +1811,9 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\ton_worker\x18\v \x01(\bR\bonWorker\x12\x18\n" +
 	"\aworkers\x18\f \x03(\tR\aworkers\x126\n" +
 	"\aearlier\x18\r \x03(\v2\x1c.reprise.v1.EarlierExecutionR\aearlier\x122\n" +
-	"\bto_check\x18\x0e \x03(\v2\x17.reprise.v1.StepToCheckR\atoCheck\"\xaf\x01\n" +
+	"\bto_check\x18\x0e \x03(\v2\x17.reprise.v1.StepToCheckR\atoCheck\x12\x18\n" +
+	"\arelease\x18\x0f \x01(\tR\arelease\x12%\n" +
+	"\x0eother_releases\x18\x10 \x03(\tR\rotherReleases\"\xaf\x01\n" +
 	"\x10EarlierExecution\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x120\n" +

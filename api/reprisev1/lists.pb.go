@@ -47,7 +47,10 @@ type InstanceFilter struct {
 	TopLevel bool `protobuf:"varint,12,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
 	// where has more conditions on tags; all must hold. They need format level 6. With them, begin waits_for with
 	// "tag-conditions:", also if nothing follows. So a release that does not know this field refuses the filter.
-	Where         []*TagCondition `protobuf:"bytes,13,rep,name=where,proto3" json:"where,omitempty"`
+	Where []*TagCondition `protobuf:"bytes,13,rep,name=where,proto3" json:"where,omitempty"`
+	// release selects orchestrations of which this release of the user's code has run a turn or an attempt. It needs format
+	// level 7. With it, begin waits_for with "by-release:", for the same reason, and before "tag-conditions:".
+	Release       string `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +174,13 @@ func (x *InstanceFilter) GetWhere() []*TagCondition {
 		return x.Where
 	}
 	return nil
+}
+
+func (x *InstanceFilter) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
 }
 
 // TagCondition is a condition on the value of a tag.
@@ -533,7 +543,7 @@ var File_reprise_v1_lists_proto protoreflect.FileDescriptor
 const file_reprise_v1_lists_proto_rawDesc = "" +
 	"\n" +
 	"\x16reprise/v1/lists.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\xbd\x04\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\xd7\x04\n" +
 	"\x0eInstanceFilter\x12C\n" +
 	"\x06status\x18\x01 \x03(\x0e2+.reprise.durabletask.v1.OrchestrationStatusR\x06status\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -548,7 +558,8 @@ const file_reprise_v1_lists_proto_rawDesc = "" +
 	" \x01(\v2\x12.reprise.v1.PeriodR\tcompleted\x12\x18\n" +
 	"\afailure\x18\v \x01(\tR\afailure\x12\x1b\n" +
 	"\ttop_level\x18\f \x01(\bR\btopLevel\x12.\n" +
-	"\x05where\x18\r \x03(\v2\x18.reprise.v1.TagConditionR\x05where\x1a7\n" +
+	"\x05where\x18\r \x03(\v2\x18.reprise.v1.TagConditionR\x05where\x12\x18\n" +
+	"\arelease\x18\x0e \x01(\tR\arelease\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +

@@ -496,12 +496,14 @@ func (x *GetTimelineResponse_Row) GetPanic() *durabletask.TaskFailureDetails {
 type GetTimelineResponse_Segment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// phase is queued, running, failed, back-off or waiting.
-	Phase         string                 `protobuf:"bytes,1,opt,name=phase,proto3" json:"phase,omitempty"`
-	Begin         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=begin,proto3" json:"begin,omitempty"`
-	End           *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
-	Attempt       int64                  `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
-	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Phase   string                 `protobuf:"bytes,1,opt,name=phase,proto3" json:"phase,omitempty"`
+	Begin   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=begin,proto3" json:"begin,omitempty"`
+	End     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
+	Attempt int64                  `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Node    string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	Error   string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// release is that of the user's code.
+	Release       string `protobuf:"bytes,7,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -574,6 +576,13 @@ func (x *GetTimelineResponse_Segment) GetNode() string {
 func (x *GetTimelineResponse_Segment) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *GetTimelineResponse_Segment) GetRelease() string {
+	if x != nil {
+		return x.Release
 	}
 	return ""
 }
@@ -743,7 +752,7 @@ const file_reprise_v1_timeline_proto_rawDesc = "" +
 	"instanceId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x03R\x02to\x12!\n" +
-	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\"\xfa\b\n" +
+	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\"\x94\t\n" +
 	"\x13GetTimelineResponse\x120\n" +
 	"\x05begin\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05begin\x12,\n" +
 	"\x03end\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12\x12\n" +
@@ -768,14 +777,15 @@ const file_reprise_v1_timeline_proto_rawDesc = "" +
 	"\x03end\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12C\n" +
 	"\bsegments\x18\f \x03(\v2'.reprise.v1.GetTimelineResponse.SegmentR\bsegments\x12)\n" +
 	"\x10omitted_attempts\x18\r \x01(\x03R\x0fomittedAttempts\x12@\n" +
-	"\x05panic\x18\x0e \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\x05panic\x1a\xc3\x01\n" +
+	"\x05panic\x18\x0e \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\x05panic\x1a\xdd\x01\n" +
 	"\aSegment\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x120\n" +
 	"\x05begin\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05begin\x12,\n" +
 	"\x03end\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12\x18\n" +
 	"\aattempt\x18\x04 \x01(\x03R\aattempt\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\x1a\x81\x01\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x12\x18\n" +
+	"\arelease\x18\a \x01(\tR\arelease\x1a\x81\x01\n" +
 	"\x05Total\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x12-\n" +
 	"\x04took\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04took\x123\n" +

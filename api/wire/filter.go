@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// conditionsMark stands before waits_for in a filter with conditions on tags. Older programs drop the conditions, and
+// These marks stand before waits_for in a filter with a release, or with conditions on tags. Older programs drop those, and
 // a purge would then delete too much. They keep the mark, which makes the rest of the filter invalid.
-const conditionsMark = "tag-conditions:"
+const releaseMark, conditionsMark = "by-release:", "tag-conditions:"
 
 // Filter reads a filter.
 func Filter(m *reprisev1.InstanceFilter) history.Filter {
@@ -27,6 +27,9 @@ func Filter(m *reprisev1.InstanceFilter) history.Filter {
 	}
 	for _, c := range m.GetWhere() {
 		f.Where = append(f.Where, history.TagCondition{Key: c.GetKey(), Operator: history.TagOperator(c.GetOperator()), Values: c.GetValues()})
+	}
+	if f.Release = m.GetRelease(); f.Release != "" {
+		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, releaseMark)
 	}
 	if len(f.Where) > 0 {
 		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, conditionsMark)
@@ -48,6 +51,9 @@ func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 	}
 	if len(f.Where) > 0 {
 		m.WaitsFor = conditionsMark + f.WaitsFor
+	}
+	if f.Release != "" {
+		m.Release, m.WaitsFor = text(f.Release), releaseMark+m.WaitsFor
 	}
 	return m
 }

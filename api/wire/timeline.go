@@ -21,6 +21,7 @@ func FromTimeline(t timeline.Timeline) *reprisev1.GetTimelineResponse {
 		for _, s := range r.Segments {
 			row.Segments = append(row.Segments, &reprisev1.GetTimelineResponse_Segment{
 				Phase: s.Phase, Begin: FromTime(s.Begin), End: FromTime(s.End), Attempt: int64(s.Attempt), Node: text(s.Node), Error: text(s.Error),
+				Release: text(s.Release),
 			})
 		}
 		m.Rows = append(m.Rows, row)
@@ -46,6 +47,7 @@ func Timeline(m *reprisev1.GetTimelineResponse) timeline.Timeline {
 		for _, s := range r.GetSegments() {
 			row.Segments = append(row.Segments, timeline.Segment{
 				Phase: s.GetPhase(), Begin: Time(s.GetBegin()), End: Time(s.GetEnd()), Attempt: int(s.GetAttempt()), Node: s.GetNode(), Error: s.GetError(),
+				Release: s.GetRelease(),
 			})
 		}
 		t.Rows = append(t.Rows, row)

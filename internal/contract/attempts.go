@@ -57,6 +57,8 @@ type ActivityResult struct {
 	Node    string // which node or Go worker ran it, for people
 	Result  history.Payload
 	Failure *history.Failure
+	// Release is the [NamedRelease] of the code there.
+	Release string `msgpack:",omitempty"`
 	// OnWorker is set if the attempt was meant for a worker.
 	OnWorker bool `msgpack:",omitempty"`
 	// Lost is set if a worker got the attempt and will not answer, or a stopping node gives it back. See Leader.AttemptsLost.
