@@ -22,8 +22,11 @@ var (
 	// ErrShed, [ErrPaused] and [reprise.ErrQueueFull], the same request can succeed later.
 	ErrRefused = errors.New("refused")
 	// ErrExists: an instance has the ID, live or ended. Nothing was started. The error is an
-	// *[ExistsError] if the instance could be read. See [UseExisting] and [ReplaceExisting].
+	// *[ExistsError] if the instance could be read. See [StartOnce] and [ReplaceExisting].
 	ErrExists = fmt.Errorf("%w: the instance ID is taken", ErrRefused)
+	// ErrOtherOrchestrator: the ID of [StartOnce] belongs to a run of another orchestrator. Nothing was started or
+	// sent. It is also ErrExists.
+	ErrOtherOrchestrator = fmt.Errorf("%w by another orchestrator", ErrExists)
 	// ErrInvalid: the request is not valid.
 	ErrInvalid = fmt.Errorf("%w: invalid request", ErrRefused)
 	// ErrTooLarge: a payload is over the limit.
@@ -132,6 +135,8 @@ var reasons = map[string]answer{
 	"unbound":         {err: ErrUnbound},
 	"too-large":       {err: ErrTooLarge},
 	"invalid":         {err: ErrInvalid},
+
+	"other-orchestrator": {err: ErrOtherOrchestrator},
 }
 
 var byCode = map[codes.Code]answer{

@@ -10,14 +10,28 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// UseExisting makes a start use the instance that has the ID, live or ended, instead of
-// failing with [ErrExists]. The input and the other options of the start are then ignored. So
-// the start can be repeated safely. If the ID of [WithID] is empty, the error is [ErrInvalid].
+// StartOnce sets the instance ID, and makes the start safe to repeat. If a live or ended run of the same orchestrator has
+// the ID, in any version, the start uses that run, and ignores its own input and options. If a run of another
+// orchestrator has it, the error is [ErrOtherOrchestrator]: that run gets no message, and is not replaced.
 //
-// Together with [ReplaceExisting], it applies to the instances that are not replaced. This
-// tries a failed order again, and otherwise returns the first result:
+// Together with [ReplaceExisting], it uses the runs that are not replaced. This tries a failed order again, and
+// otherwise returns the first result:
 //
-//	client.ReplaceExisting(history.Failed), client.UseExisting()
+//	client.StartOnce(id), client.ReplaceExisting(history.Failed)
+//
+// An empty ID is [ErrInvalid]. Below format level 7, the start is refused.
+func StartOnce(id history.InstanceID) StartOption {
+	return func(s *start) {
+		WithID(id)(s)
+		s.useExisting, s.once = true, true
+	}
+}
+
+// sameOrchestrator is the wire form of [StartOnce].
+const sameOrchestrator = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
+
+// UseExisting is like [StartOnce] for the ID of [WithID], but it also uses a run of another orchestrator. The start
+// then succeeds, although its own code never runs; the node logs and counts that. Prefer StartOnce.
 func UseExisting() StartOption { return func(s *start) { s.useExisting = true } }
 
 // ReplaceExisting makes a start replace the instance that has the ID, if that has one of the
@@ -56,6 +70,9 @@ func (s *start) reusePolicy() *durabletask.OrchestrationIdReusePolicy {
 		Action:            durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE,
 		ReplaceableStatus: statusesToWire(s.replaced),
 	}
+	if s.once {
+		m.Action = sameOrchestrator
+	}
 	if s.useExisting {
 		m.UsedStatus = statusesToWire(append(slices.Clone(liveStatuses), endedStatuses...))
 	}
@@ -75,12 +92,37 @@ type ExistsError struct{ Instance Instance }
 
 // Error implements error.
 func (e *ExistsError) Error() string {
-	return fmt.Sprintf("start %q: orchestration instance already exists; it is %v; client.UseExisting uses it, client.ReplaceExisting replaces it",
+	return fmt.Sprintf("start %q: orchestration instance already exists; it is %v; client.StartOnce uses it, client.ReplaceExisting replaces it",
 		e.Instance.ID, e.Instance.Status)
 }
 
 // Unwrap returns [ErrExists].
 func (e *ExistsError) Unwrap() error { return ErrExists }
+
+// explain completes the error of a start.
+func (s *starting) explain(ctx context.Context, err error) error {
+	found := s.client.withExisting(ctx, s.id, s.client.withLevel(ctx, s.reusePolicy(), err))
+	exists, ok := errors.AsType[*ExistsError](found)
+	switch {
+	case !ok || !errors.Is(err, ErrOtherOrchestrator):
+		return found
+	case exists.Instance.Name == s.name: // it was replaced meanwhile
+		return err
+	}
+	text := fmt.Sprintf("start %q: the ID belongs to a run of another orchestrator: %q, not %q; choose another ID", s.id, exists.Instance.Name, s.name)
+	return &callError{text, errors.Join(exists, ErrOtherOrchestrator)}
+}
+
+// withLevel names the cause if a node of release 0.5 has taken [StartOnce] for an invalid request.
+func (c *Client) withLevel(ctx context.Context, policy *durabletask.OrchestrationIdReusePolicy, err error) error {
+	if policy.GetAction() != sameOrchestrator || !errors.Is(err, ErrInvalid) {
+		return err
+	}
+	if old := c.needsLevel(ctx, history.EditionLevel, "StartOnce"); errors.Is(old, ErrNotSupported) {
+		return old
+	}
+	return err
+}
 
 // withExisting adds the existing instance to the error of a start, if the instance can be
 // read.

@@ -44,15 +44,18 @@ func queued(req *durabletask.CreateInstanceRequest) bool {
 	return req.GetQueue() != nil || history.QueueOfTags(req.GetTags()) != nil
 }
 
+// startIn returns the start that a prepared request has, or nil.
+func startIn(m proto.Message) *durabletask.CreateInstanceRequest {
+	if send, ok := m.(*reprisev1.SendMessageRequest); ok {
+		return send.GetStart()
+	}
+	start, _ := m.(*durabletask.CreateInstanceRequest)
+	return start
+}
+
 // dateLimits notes in a request that is stored how old the limits of its queue are, if it has any.
 func dateLimits(m proto.Message) {
-	start, _ := m.(*durabletask.CreateInstanceRequest)
-	if outer, ok := m.(interface {
-		GetStart() *durabletask.CreateInstanceRequest
-	}); ok {
-		start = outer.GetStart()
-	}
-	if q := start.GetQueue(); q.GetLimits() != nil {
+	if q := startIn(m).GetQueue(); q.GetLimits() != nil {
 		q.Prepared = time.Now().UnixNano()
 	}
 }

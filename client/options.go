@@ -81,7 +81,8 @@ type start struct {
 	// What happens if an instance has the ID; by default, the start fails.
 	replaced    []history.Status
 	useExisting bool
-	reuse       *durabletask.OrchestrationIdReusePolicy // of [WithReuse]; nil: the two fields above count
+	once        bool
+	reuse       *durabletask.OrchestrationIdReusePolicy // of [WithReuse]; nil: the fields above count
 }
 
 // WithID sets the instance ID. The default is random. If an instance has the ID, live or

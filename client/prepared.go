@@ -155,10 +155,11 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	if err := c.checkMessageTags(ctx, c.wrap(req).GetEvent().GetTags()); err != nil {
 		return what.failed(err)
 	}
-	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
+	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
 		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10))
 		return conn.Invoke(ctx, method, req, reply, opts...)
 	})
+	return c.withLevel(ctx, startIn(req).GetOrchestrationIdReusePolicy(), err)
 }
 
 // unpack returns the gRPC method for the request, and its messages.

@@ -18,9 +18,9 @@ import (
 	"github.com/reprise-run/reprise/internal/ended"
 )
 
-// RunAndRaise raises an event for the open run that has the ID of [WithID]. If there is none, it starts one whose first
+// RunAndRaise raises an event for the open run that has the ID of [StartOnce]. If there is none, it starts one whose first
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
-// refers to the run that got the event.
+// refers to the run that got the event. With [WithID], that can be a run of another orchestrator.
 //
 // To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. To replace a run with another
 // status deletes its failure, and the events that it has accepted and not handled. Rewind a failed run instead.
@@ -141,8 +141,11 @@ func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, e
 		m, err = sendMessage(ctx, conn, s.request(), opts)
 		return err
 	})
-	if errors.Is(err, ErrExists) {
-		both := errors.Join(s.client.withExisting(ctx, s.id, err), ErrNotTaken)
+	if err == nil {
+		return m, nil
+	}
+	if err = s.explain(ctx, err); errors.Is(err, ErrExists) && !errors.Is(err, ErrOtherOrchestrator) {
+		both := errors.Join(err, ErrNotTaken)
 		text := "the instance has ended; client.ReplaceExisting(history.Completed) starts the next run if it has completed"
 		if exists := new(ExistsError); errors.As(both, &exists) {
 			status := exists.Instance.Status

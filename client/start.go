@@ -22,7 +22,7 @@ import (
 //
 // Errors: [ErrExists], which is an *[ExistsError]; [ErrTooLarge], [ErrInvalid],
 // [ErrOverloaded], [ErrUnavailable], and that of the context. After the last two, the instance may
-// have been started, unless the error is also ErrOverloaded. Repeat the call with the same ID and [UseExisting].
+// have been started, unless the error is also ErrOverloaded. Repeat the call with [StartOnce] and the same ID.
 func (c *Client) Start(ctx context.Context, name string, input history.Payload, opts ...StartOption) (history.InstanceID, error) {
 	id, _, err := c.start(ctx, name, input, opts)
 	return id, err
@@ -41,7 +41,7 @@ func (c *Client) start(ctx context.Context, name string, input history.Payload, 
 		return err
 	})
 	if err != nil {
-		return "", "", c.withExisting(ctx, s.id, err)
+		return "", "", s.explain(ctx, err)
 	}
 	return s.id, history.ExecutionID(m.GetExecutionId()), nil
 }
@@ -53,7 +53,7 @@ const executeRepeats = time.Minute
 // Execute starts an orchestration like [Client.Start], waits for its end, and returns the
 // instance; [Client.Outcome] says whether it completed. One call is faster than Start and
 // [Client.Wait]. After an error that is neither [ErrRefused] nor [ErrOverloaded], the instance may be
-// running: repeat the call with the same ID and [UseExisting].
+// running: repeat the call with [StartOnce] and the same ID.
 func (c *Client) Execute(ctx context.Context, name string, input history.Payload, opts ...StartOption) (Instance, error) {
 	s, err := c.newStart(name, input, opts)
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 		return err
 	})
 	if err != nil {
-		return Instance{}, c.withExisting(ctx, s.id, err)
+		return Instance{}, s.explain(ctx, err)
 	}
 	if m.GetState() == nil { // the orchestration runs longer than a node waits in this call
 		return c.only(history.ExecutionID(m.GetExecutionId())).Wait(ctx, s.id)
@@ -97,8 +97,11 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	for _, opt := range opts {
 		opt(&s.start)
 	}
+	if s.once && s.reuse != nil {
+		return nil, fmt.Errorf("start %q: %w: StartOnce and WithReuse do not go together; use ReplaceExisting", name, ErrInvalid)
+	}
 	if s.emptyID && s.expectsExisting() {
-		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give WithID an ID", name, ErrInvalid)
+		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give StartOnce or WithID an ID", name, ErrInvalid)
 	}
 	if s.id == "" {
 		s.id, s.randomID = history.InstanceID(newID()), true

@@ -23,10 +23,7 @@ func LimitSearch(ctx context.Context, d time.Duration) context.Context {
 
 // StartInstance starts an orchestration. It returns when the start is committed.
 func (n *Node) StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error) {
-	if err := n.router.AwaitLayout(ctx); err != nil {
-		return leader.StartAnswer{}, err
-	}
-	if err := n.admitQueued(ctx, &req); err != nil {
+	if err := n.admitStart(ctx, &req); err != nil {
 		return leader.StartAnswer{}, err
 	}
 	req.Refusal = n.admission.Check(ctx, req.Instance.Hub)
@@ -36,14 +33,24 @@ func (n *Node) StartInstance(ctx context.Context, req leader.StartRequest) (lead
 // Execute starts an orchestration and waits for its end, both at the leader. If it fails, the
 // start may be committed.
 func (n *Node) Execute(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
-	if err := n.router.AwaitLayout(ctx); err != nil {
-		return leader.Instance{}, err
-	}
-	if err := n.admitQueued(ctx, &req); err != nil {
+	if err := n.admitStart(ctx, &req); err != nil {
 		return leader.Instance{}, err
 	}
 	req.Refusal = n.admission.Check(ctx, req.Instance.Hub)
 	return route.Execute.Invoke(ctx, n.router, req)
+}
+
+// admitStart returns when a start may go to its leader.
+func (n *Node) admitStart(ctx context.Context, req *leader.StartRequest) error {
+	if err := n.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	if req.SameOrchestrator {
+		if err := n.layouts.NeedsLevel(history.EditionLevel, "StartOnce"); err != nil {
+			return err
+		}
+	}
+	return n.admitQueued(ctx, req)
 }
 
 // Status reads an instance. It is linearizable.
@@ -144,7 +151,7 @@ func (n *Node) Send(ctx context.Context, req leader.SendRequest) (leader.SendAns
 	if err := n.awaitEffectsLevel(ctx, "a start with a message"); err != nil {
 		return leader.SendAnswer{}, err
 	}
-	if err := n.admitQueued(ctx, &req.Start); err != nil {
+	if err := n.admitStart(ctx, &req.Start); err != nil {
 		return leader.SendAnswer{}, err
 	}
 	send, hub := route.Send.Invoke, req.Start.Instance.Hub

@@ -75,7 +75,11 @@ func start(ctx context.Context, v *visit) (string, error) {
 }
 
 func startAndRaise(ctx context.Context, c *client.Client, name string, input history.Payload, id history.InstanceID, event, text string, replace []string) error {
-	opts := []client.StartOption{client.WithID(id)}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	opts := append(only(cluster.FormatLevel >= history.EditionLevel, client.StartOnce(id)), client.WithID(id))
 	for _, word := range replace {
 		status, err := history.ParseStatus(word)
 		if err != nil {
@@ -89,7 +93,10 @@ func startAndRaise(ctx context.Context, c *client.Client, name string, input his
 			return badInput("the data of the event is not JSON")
 		}
 	}
-	_, _, err := c.StartAndRaise(ctx, name, input, event, data, opts...)
+	_, _, err = c.StartAndRaise(ctx, name, input, event, data, opts...)
+	if errors.Is(err, client.ErrOtherOrchestrator) {
+		return inputError{err}
+	}
 	if old := new(client.ExistsError); errors.As(err, &old) {
 		advice := ended.Advice(old.Instance.Status, "Rewind on its page", fmt.Sprintf("%q in the last field", old.Instance.Status))
 		return badInput("nothing was done, because the instance %q has ended: %s", id, advice)

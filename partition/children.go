@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
@@ -348,6 +349,11 @@ func terminatedFailure(a Address, reason history.Payload) *history.Failure {
 	return &history.Failure{Type: history.FailureTerminated, Message: text}
 }
 
+// IsRunOf reports whether the instance runs the orchestrator, in any version. Workers in other languages ignore the case.
+func (r *Record) IsRunOf(name string) bool {
+	return r.Name == name || r.Worker != nil && strings.EqualFold(r.Name, name)
+}
+
 // MayReplace reports whether a start by another orchestration may replace an instance. It may if
 // both are children of the same parent, and the older one has ended: the parent retries it, or
 // runs again itself. Only a start from a worker replaces other instances that have ended.
@@ -365,6 +371,9 @@ func RefuseStart(a Address, r *Record, started *history.ExecutionStarted) *Outbo
 	}
 	failure := &history.Failure{
 		Type: history.FailureExists, Message: fmt.Sprintf("orchestration %q was not started: an instance with that ID exists; it is %s", a.ID, r.Status),
+	}
+	if !r.IsRunOf(started.Name) {
+		failure.Message += fmt.Sprintf(", and a run of %q, not of %q", r.Name, started.Name)
 	}
 	var body history.Body = &history.SubOrchestrationInstanceFailed{TaskID: p.TaskID, Failure: failure}
 	if p.Operation != "" {

@@ -34,19 +34,24 @@ const (
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_ERROR     CreateOrchestrationAction = 0
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_IGNORE    CreateOrchestrationAction = 1
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE CreateOrchestrationAction = 2
+	// Reprise only: like TERMINATE, but an instance of another orchestrator refuses the start in any status. This is
+	// an action because a node of release 0.5 refuses an unknown one, and would ignore a field.
+	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR CreateOrchestrationAction = 50001
 )
 
 // Enum value maps for CreateOrchestrationAction.
 var (
 	CreateOrchestrationAction_name = map[int32]string{
-		0: "CREATE_ORCHESTRATION_ACTION_ERROR",
-		1: "CREATE_ORCHESTRATION_ACTION_IGNORE",
-		2: "CREATE_ORCHESTRATION_ACTION_TERMINATE",
+		0:     "CREATE_ORCHESTRATION_ACTION_ERROR",
+		1:     "CREATE_ORCHESTRATION_ACTION_IGNORE",
+		2:     "CREATE_ORCHESTRATION_ACTION_TERMINATE",
+		50001: "CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR",
 	}
 	CreateOrchestrationAction_value = map[string]int32{
-		"CREATE_ORCHESTRATION_ACTION_ERROR":     0,
-		"CREATE_ORCHESTRATION_ACTION_IGNORE":    1,
-		"CREATE_ORCHESTRATION_ACTION_TERMINATE": 2,
+		"CREATE_ORCHESTRATION_ACTION_ERROR":             0,
+		"CREATE_ORCHESTRATION_ACTION_IGNORE":            1,
+		"CREATE_ORCHESTRATION_ACTION_TERMINATE":         2,
+		"CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR": 50001,
 	}
 )
 
@@ -2518,11 +2523,12 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\x0einstance_batch\x18\x01 \x01(\v2%.reprise.durabletask.v1.InstanceBatchR\rinstanceBatch\x124\n" +
 	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"k\n" +
 	"-SkipGracefulOrchestrationTerminationsResponse\x12:\n" +
-	"\x19unterminated_instance_ids\x18\x01 \x03(\tR\x17unterminatedInstanceIds*\x95\x01\n" +
+	"\x19unterminated_instance_ids\x18\x01 \x03(\tR\x17unterminatedInstanceIds*\xca\x01\n" +
 	"\x19CreateOrchestrationAction\x12%\n" +
 	"!CREATE_ORCHESTRATION_ACTION_ERROR\x10\x00\x12&\n" +
 	"\"CREATE_ORCHESTRATION_ACTION_IGNORE\x10\x01\x12)\n" +
-	"%CREATE_ORCHESTRATION_ACTION_TERMINATE\x10\x02B0Z.github.com/reprise-run/reprise/api/durabletaskb\x06proto3"
+	"%CREATE_ORCHESTRATION_ACTION_TERMINATE\x10\x02\x123\n" +
+	"-CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR\x10ц\x03B0Z.github.com/reprise-run/reprise/api/durabletaskb\x06proto3"
 
 var (
 	file_reprise_durabletask_v1_management_proto_rawDescOnce sync.Once

@@ -54,6 +54,7 @@ var statuses = []struct {
 	{leader.ErrStale, http.StatusGone, "stale"},
 	{leader.ErrIndex, http.StatusConflict, "index"},
 	{leader.ErrExists, http.StatusConflict, "exists"},
+	{leader.ErrOtherOrchestrator, http.StatusConflict, "other-orchestrator"},
 	{leader.ErrNotEnded, http.StatusConflict, "not-ended"},
 	{leader.ErrReplaced, http.StatusConflict, "replaced"},
 	{cluster.ErrNeedsUpgrade, http.StatusConflict, "refused"},

@@ -33,9 +33,12 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 
 // startRequest returns the start that the URL of a call describes.
 func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req leader.StartRequest, err error) {
-	queue := c.query.queue()
+	queue, once := c.query.queue(), c.query.startOnce()
 	if c.query.err != nil {
 		return req, c.query.err
+	}
+	if once != nil && c.ref.ID == "" {
+		return req, invalid("startOnce needs an instance ID in the path")
 	}
 	work := history.Work{Hub: c.ref.Hub, Kind: history.OrchestratorWork, Name: c.path["functionName"], Version: c.query.text("version")}
 	if work.Name, err = h.code.resolve(ctx, work); err != nil {
@@ -44,7 +47,7 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
 	return leader.StartRequest{
 		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
-		Trace: c.trace(), Queue: queue,
+		Trace: c.trace(), Queue: queue, Reuse: once, SameOrchestrator: once != nil,
 	}, nil
 }
 
@@ -71,6 +74,18 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 func (q *query) timeout() time.Duration {
 	q.seconds("pollingInterval") // only checked: the leader reports the end
 	return q.seconds("timeout")
+}
+
+// startOnce returns the policy of a start that uses the existing run of its orchestrator, or nil.
+func (q *query) startOnce() leader.ReusePolicy {
+	if !q.flag("startOnce", false) {
+		return nil
+	}
+	policy := q.replaced("replaceExisting")
+	for _, s := range []history.Status{history.Pending, history.Running, history.Suspended, history.Completed, history.Failed, history.Canceled, history.Terminated} {
+		policy[s] = cmp.Or(policy[s], leader.KeepExisting)
+	}
+	return policy
 }
 
 // queue returns where a start needs a place, or nil.

@@ -98,6 +98,7 @@ var codes = []struct {
 	{120, leader.ErrCursor},
 	{121, leader.ErrFrozen},
 	{122, leader.ErrIndex},
+	{140, leader.ErrOtherOrchestrator},
 }
 
 // CodeOf returns the code of the first error in the table that err is.

@@ -23,6 +23,7 @@ func reusePolicy(p *durabletask.OrchestrationIdReusePolicy) (leader.ReusePolicy,
 	case durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_IGNORE:
 		action = leader.KeepExisting
 	case durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE:
+	case durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR:
 	default:
 		return nil, fmt.Errorf("%w: unknown reuse action %d", leader.ErrInvalid, p.GetAction())
 	}

@@ -47,6 +47,7 @@ var statuses = []struct {
 	{leader.ErrFrozen, codes.Unavailable, "frozen"},
 	{cluster.ErrThawed, codes.FailedPrecondition, "refused"},
 	{leader.ErrExists, codes.AlreadyExists, "exists"},
+	{leader.ErrOtherOrchestrator, codes.AlreadyExists, "other-orchestrator"},
 	{leader.ErrNotFound, codes.NotFound, "not-found"},
 	{cluster.ErrNoNode, codes.NotFound, "no-node"},
 	{cluster.ErrRemovalRefused, codes.FailedPrecondition, "refused"},

@@ -83,6 +83,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		Trace:    traceOf(ctx, m.GetParentTraceContext()),
 		Identity: who,
 	}
+	req.SameOrchestrator = m.GetOrchestrationIdReusePolicy().GetAction() == durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
 	if d := m.GetTimeout(); d != nil {
 		req.Timeout = d.AsDuration()
 	}

@@ -275,7 +275,7 @@ func TestExitCodesAndOutput(t *testing.T) {
 		{args: "history none", code: 3},
 		{args: "history none --execution x", code: 3, stderr: `no such instance, or it has no execution "x"`},
 		{args: "terminate none", code: 3},
-		{args: "start o --id taken", code: 5, stderr: `"taken": orchestration instance already exists; it is Completed; --use-existing uses it, --replace Completed runs everything again`},
+		{args: "start o --id taken", code: 5, stderr: `"taken": orchestration instance already exists; it is Completed; --once uses it, --replace Completed runs everything again`},
 		{args: "start o --id taken --replace Failed", code: 5, stderr: "already exists"},
 		{args: "start o --id taken --replace=", code: 2, stderr: `there is no status ""; want ended, or some of Pending, Running`},
 		{args: "start o --id taken --replace failed,ContinuedAsNew", code: 2, stderr: `there is no status "ContinuedAsNew"`},

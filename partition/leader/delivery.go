@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -17,6 +18,8 @@ type delivery struct {
 	answers   *answers
 
 	queueOwners *queueOwners
+
+	nextMismatchLog time.Duration // by the loop's uptime
 }
 
 // deliver gives a message to its instance. sent is the message as its sender wrote it, m the
@@ -103,6 +106,8 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 			if err := dl.lanes.send([]partition.OutboxMessage{*refusal}); err != nil {
 				return err
 			}
+		} else {
+			dl.noteMismatch(in, started.Name)
 		}
 		dl.discardRecorded(m)
 		return nil

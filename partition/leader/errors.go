@@ -16,6 +16,8 @@ var (
 	ErrNotLeading = errors.New("this node does not lead the partition")
 	// ErrExists: the ID belongs to an instance that the reuse policy protects.
 	ErrExists = errors.New("orchestration instance already exists")
+	// ErrOtherOrchestrator: see [StartRequest].SameOrchestrator. Nothing was done.
+	ErrOtherOrchestrator = errors.New("the ID belongs to a run of another orchestrator")
 	// ErrNotFound: there is no such instance.
 	ErrNotFound = errors.New("no such instance")
 	// ErrRequestExpired: the request was first sent before the window in which answers are
@@ -71,6 +73,7 @@ const (
 	codeQueueFull = 6
 	codeNoQueue   = 7
 	codeUnhandled = 8 // only in the receipt of an update; see [partition.FreeMessageID]
+	codeOtherName = 9
 )
 
 // rememberedErrors has the error of each code. Only these errors are remembered.
@@ -83,6 +86,7 @@ var rememberedErrors = [...]error{
 	codeNotEnded:  ErrNotEnded,
 	codeQueueFull: ErrQueueFull,
 	codeNoQueue:   ErrNoQueue,
+	codeOtherName: ErrOtherOrchestrator,
 }
 
 func codeOf(err error) uint8 {

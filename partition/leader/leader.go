@@ -130,15 +130,17 @@ type Stats struct {
 	Outbox         uint64 // messages to other partitions that those have not recorded yet
 	StaleResults   uint64 // results refused as stale
 	UntakenEvents  uint64 // that the status of an ended instance got
-	DroppedEvents  uint64 // that orchestrations and entities sent to no open instance
-	LateEpisodes   uint64 // episodes that came back after the instance had gone on without them
-	Parked         uint64 // how often an instance was parked
-	Purged         uint64 // instances whose time of retention was over
-	Expired        uint64 // entities that were idle for too long
-	FailedSignals  uint64 // signals whose operations have failed
-	Permits        uint64 // granted by the limiters that the partition owns
-	LimiterHolds   uint64 // asked of these by activities
-	HubsBlocked    int    // task hubs in which nothing is purged, because of their archives
+	// MismatchedStarts met a run of another orchestrator, started nothing, and gave no error.
+	MismatchedStarts uint64
+	DroppedEvents    uint64 // that orchestrations and entities sent to no open instance
+	LateEpisodes     uint64 // episodes that came back after the instance had gone on without them
+	Parked           uint64 // how often an instance was parked
+	Purged           uint64 // instances whose time of retention was over
+	Expired          uint64 // entities that were idle for too long
+	FailedSignals    uint64 // signals whose operations have failed
+	Permits          uint64 // granted by the limiters that the partition owns
+	LimiterHolds     uint64 // asked of these by activities
+	HubsBlocked      int    // task hubs in which nothing is purged, because of their archives
 	// RetentionLag is for how long an orchestration or entity has been due that is not deleted yet.
 	RetentionLag time.Duration
 	// Busy is how long the loop has worked, or has waited for a processor or for a read in the middle of its work.

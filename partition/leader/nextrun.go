@@ -12,6 +12,7 @@ import (
 func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.ExecutionStarted, event history.Body, m *message) error {
 	spared := in.record != nil && in.record.Status.Ended() && in.record.Status != history.Completed
 	if spared || in.record != nil && !partition.MayReplace(in.record, started) {
+		dl.noteMismatch(in, started.Name)
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
 			m.Event.Extra = history.Note{With: started}.Extra()
 		}

@@ -157,6 +157,10 @@ func (q *request) handle(l *loop) error {
 		q.done <- outcome{err: ErrPaused}
 		return nil
 	}
+	if err := q.checkOrchestrator(l, in); err != nil {
+		l.answers.conclude(q, StartAnswer{}, err)
+		return nil
+	}
 	if q.orStart != nil && (in.record == nil || in.record.Status.Ended()) {
 		return q.orStart.do(l, q, in, last)
 	}

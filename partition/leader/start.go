@@ -34,6 +34,9 @@ type StartRequest struct {
 	Queue *history.QueueEntry `msgpack:",omitempty"`
 	// Prepared is [history.QueueMessage].Prepared.
 	Prepared int64 `msgpack:",omitempty"`
+	// SameOrchestrator refuses the start with [ErrOtherOrchestrator] if the ID belongs to an instance with another
+	// name, whatever Reuse says. It needs [history.EditionLevel].
+	SameOrchestrator bool `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }

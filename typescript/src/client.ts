@@ -19,6 +19,8 @@ export interface StartOptions extends MessageOptions {
   queueKey?: string;
   /** Starts the next run if the instance has completed. Otherwise an ended instance gives the reason "ended". */
   replaceCompleted?: boolean;
+  /** Refuses the call, with the reason "other-orchestrator", if a run of another orchestrator has the ID. */
+  startOnce?: boolean;
 }
 
 /** The SDK's client, with further methods. These go on through another node if one fails, and throw RequestError. */
@@ -35,10 +37,11 @@ export class Client extends TaskHubGrpcClient {
 
   /** Sends an event to an instance. If there is none, the same commit starts it. */
   async startAndRaise(orchestrator: string, id: string, event: string, data: unknown, options: StartOptions = {}): Promise<void> {
-    const { input, version = this.#defaultVersion, queue, queueKey, replaceCompleted } = options;
+    const { input, version = this.#defaultVersion, queue, queueKey, replaceCompleted, startOnce } = options;
+    const ifExists = { replaceExisting: replaceCompleted ? "Completed" : undefined, startOnce: startOnce ? "true" : undefined };
     await this.#connection.send({
       path: ["orchestrators", orchestrator, idSegment(id), "raiseEvent", event],
-      query: { input: JSON.stringify(input), version, queue, queueKey, replaceExisting: replaceCompleted ? "Completed" : undefined },
+      query: { input: JSON.stringify(input), version, queue, queueKey, ...ifExists },
       ...message(data, options),
     });
   }

@@ -299,6 +299,7 @@ func added(sum, s leader.Stats) leader.Stats {
 	sum.Delivered += s.Delivered
 	sum.StaleResults += s.StaleResults
 	sum.UntakenEvents += s.UntakenEvents
+	sum.MismatchedStarts += s.MismatchedStarts
 	sum.DroppedEvents += s.DroppedEvents
 	sum.LateEpisodes += s.LateEpisodes
 	sum.Parked += s.Parked

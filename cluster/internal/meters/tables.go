@@ -77,6 +77,7 @@ var partitionMetrics = []Metric[leader.Stats]{
 	Counter("reprise_limiter_holds_total", "Holds that activities have asked of limiters.", func(s leader.Stats) float64 { return float64(s.LimiterHolds) }, ofPartition),
 	Counter("reprise_stream_items_total", "Items that were written or published to streams.", func(s leader.Stats) float64 { return float64(s.StreamItems) }, ofPartition),
 	Counter("reprise_stream_retractions_total", "How often the items of an attempt were taken back from a stream.", func(s leader.Stats) float64 { return float64(s.StreamRetractions) }, ofPartition),
+	Counter("reprise_mismatched_starts_total", "Starts that met a run of another orchestrator, started nothing, and gave no error.", func(s leader.Stats) float64 { return float64(s.MismatchedStarts) }, ofPartition),
 	Counter("reprise_untaken_events_total", "Events that an instance had not taken at its end.", func(s leader.Stats) float64 { return float64(s.UntakenEvents) }, ofPartition),
 	Counter("reprise_dropped_events_total", "Events that an orchestration or an entity sent to an instance that had ended or did not exist.", func(s leader.Stats) float64 { return float64(s.DroppedEvents) }, ofPartition),
 	Counter("reprise_late_episodes_total", "Episodes that came back to an instance that had ended.", func(s leader.Stats) float64 { return float64(s.LateEpisodes) }, ofPartition),

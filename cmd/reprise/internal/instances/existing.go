@@ -15,18 +15,26 @@ import (
 
 // existing holds the flags that say what a start does if an instance has its ID.
 type existing struct {
+	once    bool
 	use     bool
 	replace string
 }
 
 func (e *existing) flags(f *pflag.FlagSet) {
+	f.BoolVar(&e.once, "once", false, "if a run of this orchestrator has the ID, use it and start nothing")
 	f.BoolVar(&e.use, "use-existing", false, "if an instance has the ID, use it and start nothing")
 	f.StringVar(&e.replace, "replace", "", "replace an instance that has the ID and one of these `STATUS,...`; ended: any that has ended")
 }
 
 // options returns the options for a start with these flags.
-func (e *existing) options(f *pflag.FlagSet) ([]client.StartOption, error) {
+func (e *existing) options(f *pflag.FlagSet, id history.InstanceID) ([]client.StartOption, error) {
 	var options []client.StartOption
+	if e.once {
+		if id == "" {
+			return nil, cli.Usage("--once needs --id")
+		}
+		options = append(options, client.StartOnce(id))
+	}
 	if e.use {
 		options = append(options, client.UseExisting())
 	}
@@ -68,7 +76,7 @@ func parseFoundStatus(name string) (history.Status, error) {
 // withFlags makes the error of a start whose ID is in use name the flags that help.
 func withFlags(err error) error {
 	var exists *client.ExistsError
-	if !errors.As(err, &exists) {
+	if !errors.As(err, &exists) || errors.Is(err, client.ErrOtherOrchestrator) {
 		return err
 	}
 	in := exists.Instance
@@ -76,5 +84,5 @@ func withFlags(err error) error {
 	if !in.Status.Ended() {
 		replaces = "terminates it and starts a new one"
 	}
-	return &cli.AnswerError{Text: fmt.Sprintf("start %q: orchestration instance already exists; it is %v; --use-existing uses it, --replace %v %s", in.ID, in.Status, in.Status, replaces)}
+	return &cli.AnswerError{Text: fmt.Sprintf("start %q: orchestration instance already exists; it is %v; --once uses it, --replace %v %s", in.ID, in.Status, in.Status, replaces)}
 }

@@ -37,12 +37,13 @@ for the end, and print only the output, as JSON.
 If an instance has the ID, live or ended, the start is refused (exit code 5), unless one of
 these flags is given:
 
-  --use-existing        use that instance; the start can be repeated safely
+  --once                use that instance if it is a run of NAME; the start can be repeated safely
+  --use-existing        use that instance, even if it is a run of another orchestrator
   --replace STATUS,...  replace it if it has one of these statuses; "ended" stands for all
                         statuses of ended instances, and a live one is terminated first
 
-With both, an instance that is not replaced is used. For example, --replace Failed
---use-existing tries a failed order again, and otherwise returns the first result.
+You can combine them: --once --replace Failed tries a failed order again, and otherwise returns
+the first result. With --once, a run of another orchestrator is never replaced, and gets no event.
 
 With --inputs, start an instance for each line of a file, which is its input as JSON. The ID
 of an instance is the --id-prefix and the number of its line. So a command that was
@@ -127,7 +128,7 @@ instance waits until a node with the code joins.`,
 			options = append(options, client.WithTimeout(within))
 		}
 		if f.Changed("inputs") {
-			for _, single := range []string{"input", "id", "wait", "replace", "use-existing"} {
+			for _, single := range []string{"input", "id", "wait", "once", "replace", "use-existing"} {
 				if f.Changed(single) {
 					return cli.Usage("--inputs and --%s do not go together", single)
 				}
@@ -144,7 +145,7 @@ instance waits until a node with the code joins.`,
 			}
 			options = append(options, client.WithID(history.InstanceID(id)))
 		}
-		ifExists, err := exists.options(f)
+		ifExists, err := exists.options(f, history.InstanceID(id))
 		if err != nil {
 			return err
 		}
@@ -180,7 +181,7 @@ func checkRaiseFlags(cmd *cobra.Command) error {
 	case !f.Changed("raise") && f.Changed("data"):
 		return cli.Usage("--data needs --raise; the orchestration gets --input")
 	case !f.Changed("raise") && f.Changed("message-id"):
-		return cli.Usage("--message-id needs --raise; to repeat a start safely, use --id and --use-existing")
+		return cli.Usage("--message-id needs --raise; to repeat a start safely, use --id and --once")
 	case f.Changed("raise") && !f.Changed("id"):
 		return cli.Usage("--raise needs --id")
 	case f.Lookup("input").Value.String() == "-" && f.Lookup("data").Value.String() == "-":

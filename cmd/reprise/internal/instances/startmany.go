@@ -140,7 +140,11 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 		err := begin(number, input)
 		mu.Lock()
 		defer mu.Unlock()
-		switch {
+		switch old, exists := errors.AsType[*client.ExistsError](err); {
+		case exists && !strings.EqualFold(old.Instance.Name, m.name): // workers in other languages ignore the case
+			stop(&cli.AnswerError{Text: fmt.Sprintf("%s %d: the ID %q belongs to a run of another orchestrator: %q, not %q; choose another --id-prefix",
+				m.in.unit(), number, old.Instance.ID, old.Instance.Name, m.name)})
+			return
 		case errors.Is(err, client.ErrExists):
 			done.Existing++
 		case err != nil:
