@@ -131,6 +131,7 @@ func (c *Client) SetCanary(ctx context.Context, canary history.Canary) error {
 	if err := canary.Check(); err != nil {
 		return fmt.Errorf("set a canary: %w: %w", ErrInvalid, err)
 	}
+	canary.Release = history.ReleaseName(canary.Release)
 	what := c.general("set-canary", "make release %q the canary", canary.Release)
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.SetCanary, &reprisev1.SetCanaryRequest{Canary: wire.FromCanary(canary)})
 	return err

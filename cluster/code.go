@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -216,8 +217,8 @@ func (c *code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer,
 
 // programOf identifies the program of a node.
 func programOf(cfg Config) string {
-	if cfg.Program != "" {
-		return cfg.Program
+	if program := parse.Release(cfg.Program); program != "" {
+		return program
 	}
 	return executor.Program()
 }
@@ -276,15 +277,9 @@ func (n *Node) hostsOfCalls() (all []calls.Host) {
 			return slices.Contains(own[kind], name) || slices.Contains(n.cfg.Samples, name)
 		})
 	}
-	release := func(program string) string {
-		if program == "" {
-			return ""
-		}
-		return (&history.GoWorker{Program: program}).ShortProgram()
-	}
 	for name, i := range nodes {
 		all = append(all, calls.Host{
-			Node: string(name), Code: i.EntityCode, Release: release(i.Program), Labels: i.Labels, Inputs: i.Inputs,
+			Node: string(name), Code: i.EntityCode, Release: history.ReleaseName(i.Program), Labels: i.Labels, Inputs: i.Inputs,
 			Activities: ofUser(i.Activities, history.ActivityWork), Orchestrators: ofUser(withWithheld(i.Orchestrations, i.WithheldNames), history.OrchestratorWork),
 			Stopping: n.members.SaidLeaving(name) || n.drains.has(name),
 		})
@@ -292,7 +287,7 @@ func (n *Node) hostsOfCalls() (all []calls.Host) {
 	for _, w := range n.directory.GoWorkers() {
 		if !n.drains.has(peer.NodeID(w.Node)) { // it is about to connect to another node
 			all = append(all, calls.Host{
-				Hub: w.Hub, Code: w.Go.Code, Release: release(w.Go.Program), Labels: w.Go.Labels, Inputs: w.Go.Inputs,
+				Hub: w.Hub, Code: w.Go.Code, Release: history.ReleaseName(w.Go.Program), Labels: w.Go.Labels, Inputs: w.Go.Inputs,
 				Activities: w.Names[history.ActivityWork], Stopping: w.Go.Stopping,
 				Orchestrators: withWithheld(w.Names[history.OrchestratorWork], slices.Collect(maps.Keys(w.Go.Withheld))),
 			})

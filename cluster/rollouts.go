@@ -167,8 +167,7 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 		if err := c.Check(); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}
-		listed := (&history.GoWorker{Program: c.Release}).ShortProgram()
-		c = history.Canary{Release: listed, Percent: c.Percent, AutoStop: c.AutoStop, Since: n.cfg.Clock().UTC()}
+		c = history.Canary{Release: history.ReleaseName(c.Release), Percent: c.Percent, AutoStop: c.AutoStop, Since: n.cfg.Clock().UTC()}
 	}
 	if err := n.layouts.NeedsLevel(layout.EffectsLevel, "a canary"); err != nil {
 		return err

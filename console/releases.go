@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fleet"
@@ -37,7 +36,7 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 		"The release gets this share of the new runs. With 0, it gets none.",
 		"A run stays with the release that began it, until the workers of that release have been gone for a minute.",
 	}
-	c := history.Canary{Release: strings.TrimSpace(v.Get("release")), AutoStop: true}
+	c := history.Canary{Release: history.ReleaseName(v.Get("release")), AutoStop: true}
 	if c.Release == old.Release && old.IsSet() {
 		c.AutoStop = old.AutoStop
 	}

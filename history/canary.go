@@ -1,10 +1,10 @@
 package history
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // Canary gives one release of the Go workers of a task hub a share of the new runs. While it is set, a run stays with
@@ -26,6 +26,14 @@ type Canary struct {
 	Why     string    `json:"why,omitempty"`
 }
 
+// UnmarshalJSON takes the [ReleaseName] of Release, because release 0.5 has stored it as it was given.
+func (c *Canary) UnmarshalJSON(data []byte) error {
+	type plain Canary
+	err := json.Unmarshal(data, (*plain)(c))
+	c.Release = cmp.Or(ReleaseName(c.Release), c.Release)
+	return err
+}
+
 // IsSet reports whether there is a canary, even one without a share.
 func (c Canary) IsSet() bool { return c.Release != "" }
 
@@ -35,8 +43,8 @@ const maxReleaseBytes = 256
 // Check says what is wrong with a canary.
 func (c Canary) Check() error {
 	switch {
-	case strings.TrimSpace(c.Release) == "" || len(c.Release) > maxReleaseBytes || !utf8.ValidString(c.Release):
-		return fmt.Errorf("release %.40q: want a name of 1 to %d bytes in UTF-8", c.Release, maxReleaseBytes)
+	case ReleaseName(c.Release) == "" || len(c.Release) > maxReleaseBytes:
+		return fmt.Errorf("release %.40q: want a name of 1 to %d bytes", c.Release, maxReleaseBytes)
 	case !(c.Percent >= 0 && c.Percent <= 100):
 		return fmt.Errorf("a share of %v percent; want 0 to 100", c.Percent)
 	}
@@ -61,9 +69,12 @@ type ReleaseUse struct {
 	Workers int    `json:"workers"`
 	// Open counts the open runs that it ran last, and the open children that it has started.
 	Open int64 `json:"open"`
-	// Recent counts its share of the newest runs, and Failed those of them that have failed or that their code has parked.
+	// Recent counts its share of the newest runs, and Failed those of them that have failed, that their code has parked,
+	// or that have a step which keeps failing.
 	Recent int64 `json:"recent"`
 	Failed int64 `json:"failed"`
 	// Needed says why its workers should stay, for people. Empty: they can be switched off.
 	Needed string `json:"needed,omitempty"`
+	// Withdrawn is set if an operator has withdrawn it, so that its workers get no work.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 }

@@ -1,23 +1,29 @@
 package history
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/parse"
 )
 
 var programHash = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
-// ShortProgram returns Program for people. Of a hash, that is the beginning.
-func (g *GoWorker) ShortProgram() string {
-	switch {
-	case g.Program == "":
-		return "unknown"
-	case programHash.MatchString(g.Program):
-		return g.Program[:12]
+// ReleaseName returns the name under which the cluster lists and compares a release of your code. It has no spaces
+// or quotes around it, no line breaks and no invisible characters. Of a hash or a very long name, it is the beginning.
+// It is empty if text has no name.
+func ReleaseName(text string) string {
+	name := parse.Release(text)
+	if programHash.MatchString(name) {
+		return name[:12]
 	}
-	return g.Program
+	return Shorten(name, 128)
 }
+
+// ShortProgram returns the [ReleaseName] of Program, or "unknown".
+func (g *GoWorker) ShortProgram() string { return cmp.Or(ReleaseName(g.Program), "unknown") }
 
 // VersionsOf returns the versions in which the worker binds an orchestrator. It may bind it without one, too.
 func (g *GoWorker) VersionsOf(name string) (versions []string) {

@@ -30,6 +30,7 @@ func WithLabels(labels map[string]string) Option {
 
 // WithProgram names the release of your code, such as "v1.4.2". Give each build a name of its own: instances that
 // one program could not continue are tried again when another one comes. The default is a hash of the executable file.
+// The name may come from a file as it is; see [history.ReleaseName].
 func WithProgram(program string) Option { return func(c *config) { c.Program = program } }
 
 // WithActivities sets how many activities run in the worker at a time. The default, 0, is 64 for each processor

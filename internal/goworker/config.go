@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/tether"
 )
 
@@ -44,7 +45,7 @@ type Config struct {
 }
 
 func (c *Config) fill() {
-	if c.Program == "" {
+	if c.Program = parse.Release(c.Program); c.Program == "" {
 		c.Program = executor.Program()
 	}
 	defaults := [history.WorkKinds]int{

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -205,7 +206,7 @@ func (g *Gateway) checkOffer(o *workerwire.Offer, before *history.GoWorker) erro
 	case slices.Min(o.Limits[:]) < 0 || slices.Max(o.Limits[:]) > maxLimit:
 		return fmt.Errorf("the worker's limits are %v; they must be from 0 to %d", o.Limits, maxLimit)
 	}
-	about.Program = shown(about.Program)
+	about.Program = shown(parse.Release(about.Program))
 	errs := []error{history.ValidateLabels(about.Labels), history.ValidateName(about.Process), history.ValidateName(about.Code)}
 	for kind, names := range o.Names {
 		for i, name := range names {

@@ -113,7 +113,7 @@ func canaryAfter(set, read history.Canary) history.Canary {
 	if !set.IsSet() {
 		return history.Canary{}
 	}
-	set.Release = (&history.GoWorker{Program: set.Release}).ShortProgram()
+	set.Release = history.ReleaseName(set.Release)
 	if read.Release == set.Release && read.Percent == set.Percent && read.AutoStop == set.AutoStop {
 		return read
 	}
