@@ -147,7 +147,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		if err != nil {
 			return 0, err
 		}
-		fork.QueueAge = page.QueueAge
+		fork.QueueAge, fork.Writer = page.QueueAge, page.Writer
 		episodes := byEpisode(page.Events)
 		if !next.Stored {
 			for _, episode := range episodes {

@@ -135,6 +135,11 @@ func RecordWaits(s Store, of Address, taskID int32, a *Activity, epoch uint64, w
 	a.update(s, of, taskID, func() { a.WaitedIn, a.Waits = epoch, waits })
 }
 
+// RecordCaller records to which release the attempts of a pending activity belong. It needs [history.EffectsLevel].
+func RecordCaller(s Store, of Address, taskID int32, a *Activity, release uint64) {
+	a.update(s, of, taskID, func() { a.setCaller(release) })
+}
+
 // RecordBegun records that the attempt has begun, so that it cannot begin too late any more.
 func RecordBegun(s Store, of Address, taskID int32, a *Activity) {
 	a.update(s, of, taskID, func() { a.StartBy = time.Time{} })

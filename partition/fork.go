@@ -25,10 +25,12 @@ type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
 	Dated    bool // it may write [Activity].Declared
-	size     historySize
-	past     *rewind.Past
-	started  *history.ExecutionStarted
-	cancel   *history.Event // the first request to end
+	// Release gets the fork if that repeats activities or children, because it has made their inputs. 0: none does.
+	Release uint64
+	size    historySize
+	past    *rewind.Past
+	started *history.ExecutionStarted
+	cancel  *history.Event // the first request to end
 }
 
 // StoredEpisode is an episode as it is stored, with the rows of payloads that it has written.
@@ -201,9 +203,13 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)
 	f.past.Fork(r.Episodes, r.Execution)
+	r.Writer = f.Release
 	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
+	}
+	if r.Activities+r.Children == 0 {
+		r.Writer = 0
 	}
 	setReady(s, a, r)
 	return fx, writeRecord(s, a, r)

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -93,6 +94,9 @@ const (
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
 	a.scheduled = task.Scheduled
+	if caller := ac.callerOf(a); caller != a.row.Caller() { // so that it waits in the queue of that release
+		partition.RecordCaller(&ac.state, in.addr, task.ID, a.row, caller)
+	}
 	if a.row.Canceled && !ac.isUnsent(a) || ac.handsOver() && ac.needsNote(a) {
 		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
 	}
@@ -108,6 +112,15 @@ func (ac *activities) callerIn(in *loadedInstance, e *history.Episode) uint64 {
 		}
 	}
 	return 0
+}
+
+// callerOf returns the release to which an attempt belongs; 0: its input decides. A call has none of its own if a rewind,
+// a guard or a fork has made it, or if there was only one release. During a canary, it then goes where its run is.
+func (ac *activities) callerOf(a *attempt) uint64 {
+	if in := a.instance; a.row.Caller() == 0 && in.record.Writer != 0 && ac.cfg.Hub(in.ref.Hub).Canary.IsSet() {
+		return in.record.Writer
+	}
+	return a.row.Caller()
 }
 
 // newAttempt returns a pending activity without adding it to its instance.
@@ -246,8 +259,9 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Progress: scheduled.Progress,
 		Unread:   strings.HasPrefix(a.row.LastFailure, history.FailureNoKey), // it begins with the type
 	}
-	if a.row.Caller() != 0 {
-		task.Options = a.row.Options
+	if caller := ac.callerOf(a); caller != 0 {
+		task.Options = new(*cmp.Or(a.row.Options, &history.TaskOptions{}))
+		task.Options.Caller = caller
 	}
 	if a.row.Progress {
 		if task.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {

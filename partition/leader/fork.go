@@ -19,8 +19,9 @@ type ForkRequest struct {
 	Payloads []partition.PayloadRow `msgpack:",omitempty"`
 	// Refusal is the answer if a limit of the task hub refuses the fork.
 	Refusal *LimitError `msgpack:",omitempty"`
-	// QueueAge is that of the other instance.
+	// QueueAge and Writer are those of the other instance.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
+	Writer   uint64           `msgpack:",omitempty"`
 
 	fork    *partition.Fork
 	problem error // why there is none
@@ -64,6 +65,9 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 		p.Age = r.QueueAge
 	}
 	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)
+	if ep.cfg.Hub(in.ref.Hub).Canary.IsSet() {
+		r.fork.Release = r.Writer
+	}
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err
