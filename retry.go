@@ -241,6 +241,9 @@ func (a *attempts) ended(p *engine.Promise) {
 		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done && !a.future.ending && a.fits(&wait) {
 			due := a.o.h.Now().Add(max(wait.least, 0))
 			a.waits, a.about.LastFailure = true, p.Failure.Brief()
+			if p.Failure.RetryAfter() == 0 && a.o.h.FormatLevel() >= history.EditionLevel {
+				a.about.Failures++
+			}
 			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })
 			a.o.h.AllowJitter(a.current, wait.jitter)
 			a.report(a.count+1, due)

@@ -24,6 +24,8 @@ type CodeRetry struct {
 	// First is when the first attempt was decided. Due is when the timer fires; zero: it has fired.
 	First, Due  time.Time
 	LastFailure string
+	// Failures counts the failed attempts that have not asked for a wait. It needs [EditionLevel].
+	Failures int `msgpack:",omitempty" json:",omitempty"`
 }
 
 // MaxCodeRetries is how many of them an instance lists.
@@ -52,7 +54,7 @@ func (r CodeRetry) Step() string {
 }
 
 func (r *CodeRetry) fields(c *pack.Codec) {
-	c.Array(8)
+	c.Array(pack.Count(8, r.Failures != 0), 8, 9)
 	pack.Number(c, &r.Kind)
 	pack.Text(c, &r.Name)
 	pack.Text(c, &r.Entity)
@@ -61,6 +63,7 @@ func (r *CodeRetry) fields(c *pack.Codec) {
 	c.Time(&r.First)
 	c.Time(&r.Due)
 	pack.Text(c, &r.LastFailure)
+	pack.Number(c, &r.Failures)
 }
 
 // Brief describes the failure in one short line.

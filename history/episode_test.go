@@ -17,7 +17,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		BufferedBytes:  70000,
 		Untaken:        []Untaken{{Name: "paid", Arrived: time.Unix(2, 0).UTC(), Bytes: 7}, {Name: "raise", Update: true}},
 		Skipped:        []Untaken{{Name: "paid", Arrived: time.Unix(1, 0).UTC(), Bytes: 6, Skipped: "no number"}},
-		Retries:        []CodeRetry{{WaitsForEntity, "add", "@n@1", 4, 3, time.Unix(1, 0).UTC(), time.Unix(9, 0).UTC(), "no"}},
+		Retries:        []CodeRetry{{WaitsForEntity, "add", "@n@1", 4, 3, time.Unix(1, 0).UTC(), time.Unix(9, 0).UTC(), "no", 0}},
 		Carried:        []*EventRaised{{Name: "approved", Input: Payload(`1`)}, {Name: "Rejected"}},
 		Cancel:         &ExecutionCancelRequested{Reason: "enough"},
 		CarriedUpdates: []*UpdateRequested{{Request: "r", Name: "raise"}, {Request: "s", Name: "raise"}},

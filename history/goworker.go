@@ -31,6 +31,8 @@ type GoWorker struct {
 	Spans bool `msgpack:",omitempty"`
 	// Stopping is set if it takes no new work.
 	Stopping bool `msgpack:",omitempty"`
+	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn. It needs [EditionLevel].
+	Withdrawn bool `msgpack:",omitempty" json:",omitempty"`
 }
 
 // Inputs describes the input types of the code of a node or Go worker, by name; see package internal/fields. Among

@@ -76,6 +76,8 @@ type Activity struct {
 	CancelReason string
 	// Panic is the newest one among the attempts, in short form. It needs [history.EditionLevel].
 	Panic *history.Failure
+	// Failures counts the failed attempts that have not asked for a wait. It needs [history.EditionLevel].
+	Failures int
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -94,6 +96,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Failures > 0:
+		fields = 40
 	case a.Panic != nil:
 		fields = 39
 	case a.Canceled:
@@ -168,6 +172,7 @@ func (a *Activity) fields(c *pack.Codec) {
 	c.Bool(&a.Canceled)
 	pack.Text(c, &a.CancelReason)
 	rows.ValueField(c, &a.Panic)
+	pack.Number(c, &a.Failures)
 }
 
 // Caller returns [history.TaskOptions].Caller.

@@ -785,6 +785,95 @@ func (*SetCanaryResponse) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{12}
 }
 
+type WithdrawReleaseRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Release string                 `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
+	// undo lets the release take work again.
+	Undo          bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawReleaseRequest) Reset() {
+	*x = WithdrawReleaseRequest{}
+	mi := &file_reprise_v1_hubs_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawReleaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawReleaseRequest) ProtoMessage() {}
+
+func (x *WithdrawReleaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_hubs_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawReleaseRequest.ProtoReflect.Descriptor instead.
+func (*WithdrawReleaseRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *WithdrawReleaseRequest) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *WithdrawReleaseRequest) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
+type WithdrawReleaseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawReleaseResponse) Reset() {
+	*x = WithdrawReleaseResponse{}
+	mi := &file_reprise_v1_hubs_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawReleaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawReleaseResponse) ProtoMessage() {}
+
+func (x *WithdrawReleaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_hubs_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawReleaseResponse.ProtoReflect.Descriptor instead.
+func (*WithdrawReleaseResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{14}
+}
+
 type ListReleasesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -793,7 +882,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_reprise_v1_hubs_proto_msgTypes[13]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +894,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_hubs_proto_msgTypes[13]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +907,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{13}
+	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{15}
 }
 
 type ListReleasesResponse struct {
@@ -833,7 +922,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_reprise_v1_hubs_proto_msgTypes[14]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +934,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_hubs_proto_msgTypes[14]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +947,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{14}
+	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListReleasesResponse) GetCanary() *Canary {
@@ -888,18 +977,20 @@ type ReleaseUse struct {
 	Release string `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
 	Workers int64  `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`
 	Open    int64  `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"`
-	// recent counts its share of the newest runs, and failed those of them that have failed or that their code has parked.
+	// recent counts its share of the newest runs, and failed those of them that have failed, that their code has parked,
+	// or that have a step which keeps failing.
 	Recent int64 `protobuf:"varint,4,opt,name=recent,proto3" json:"recent,omitempty"`
 	Failed int64 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	// needed says why its workers should stay. Empty: they can be switched off.
 	Needed        string `protobuf:"bytes,6,opt,name=needed,proto3" json:"needed,omitempty"`
+	Withdrawn     bool   `protobuf:"varint,7,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReleaseUse) Reset() {
 	*x = ReleaseUse{}
-	mi := &file_reprise_v1_hubs_proto_msgTypes[15]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1002,7 @@ func (x *ReleaseUse) String() string {
 func (*ReleaseUse) ProtoMessage() {}
 
 func (x *ReleaseUse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_hubs_proto_msgTypes[15]
+	mi := &file_reprise_v1_hubs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1015,7 @@ func (x *ReleaseUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseUse.ProtoReflect.Descriptor instead.
 func (*ReleaseUse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{15}
+	return file_reprise_v1_hubs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseUse) GetRelease() string {
@@ -967,6 +1058,13 @@ func (x *ReleaseUse) GetNeeded() string {
 		return x.Needed
 	}
 	return ""
+}
+
+func (x *ReleaseUse) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return false
 }
 
 var File_reprise_v1_hubs_proto protoreflect.FileDescriptor
@@ -1023,12 +1121,16 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x03why\x18\x06 \x01(\tR\x03why\">\n" +
 	"\x10SetCanaryRequest\x12*\n" +
 	"\x06canary\x18\x01 \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\x13\n" +
-	"\x11SetCanaryResponse\"\x15\n" +
+	"\x11SetCanaryResponse\"F\n" +
+	"\x16WithdrawReleaseRequest\x12\x18\n" +
+	"\arelease\x18\x01 \x01(\tR\arelease\x12\x12\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x19\n" +
+	"\x17WithdrawReleaseResponse\"\x15\n" +
 	"\x13ListReleasesRequest\"\x91\x01\n" +
 	"\x14ListReleasesResponse\x12*\n" +
 	"\x06canary\x18\x01 \x01(\v2\x12.reprise.v1.CanaryR\x06canary\x122\n" +
 	"\breleases\x18\x02 \x03(\v2\x16.reprise.v1.ReleaseUseR\breleases\x12\x19\n" +
-	"\bat_least\x18\x03 \x01(\bR\aatLeast\"\x9c\x01\n" +
+	"\bat_least\x18\x03 \x01(\bR\aatLeast\"\xba\x01\n" +
 	"\n" +
 	"ReleaseUse\x12\x18\n" +
 	"\arelease\x18\x01 \x01(\tR\arelease\x12\x18\n" +
@@ -1036,7 +1138,8 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x04open\x18\x03 \x01(\x03R\x04open\x12\x16\n" +
 	"\x06recent\x18\x04 \x01(\x03R\x06recent\x12\x16\n" +
 	"\x06failed\x18\x05 \x01(\x03R\x06failed\x12\x16\n" +
-	"\x06needed\x18\x06 \x01(\tR\x06needed2\xf0\x03\n" +
+	"\x06needed\x18\x06 \x01(\tR\x06needed\x12\x1c\n" +
+	"\twithdrawn\x18\a \x01(\bR\twithdrawn2\xcc\x04\n" +
 	"\x0eTaskHubService\x12K\n" +
 	"\n" +
 	"GetTaskHub\x12\x1d.reprise.v1.GetTaskHubRequest\x1a\x1e.reprise.v1.GetTaskHubResponse\x12Q\n" +
@@ -1045,7 +1148,8 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"SetTaskHub\x12\x1d.reprise.v1.SetTaskHubRequest\x1a\x1e.reprise.v1.SetTaskHubResponse\x12T\n" +
 	"\rDeleteTaskHub\x12 .reprise.v1.DeleteTaskHubRequest\x1a!.reprise.v1.DeleteTaskHubResponse\x12Q\n" +
 	"\fListReleases\x12\x1f.reprise.v1.ListReleasesRequest\x1a .reprise.v1.ListReleasesResponse\x12H\n" +
-	"\tSetCanary\x12\x1c.reprise.v1.SetCanaryRequest\x1a\x1d.reprise.v1.SetCanaryResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\tSetCanary\x12\x1c.reprise.v1.SetCanaryRequest\x1a\x1d.reprise.v1.SetCanaryResponse\x12Z\n" +
+	"\x0fWithdrawRelease\x12\".reprise.v1.WithdrawReleaseRequest\x1a#.reprise.v1.WithdrawReleaseResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_hubs_proto_rawDescOnce sync.Once
@@ -1059,59 +1163,63 @@ func file_reprise_v1_hubs_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_hubs_proto_rawDescData
 }
 
-var file_reprise_v1_hubs_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_reprise_v1_hubs_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_reprise_v1_hubs_proto_goTypes = []any{
-	(*TaskHub)(nil),               // 0: reprise.v1.TaskHub
-	(*TaskHubSettings)(nil),       // 1: reprise.v1.TaskHubSettings
-	(*GetTaskHubRequest)(nil),     // 2: reprise.v1.GetTaskHubRequest
-	(*GetTaskHubResponse)(nil),    // 3: reprise.v1.GetTaskHubResponse
-	(*ListTaskHubsRequest)(nil),   // 4: reprise.v1.ListTaskHubsRequest
-	(*ListTaskHubsResponse)(nil),  // 5: reprise.v1.ListTaskHubsResponse
-	(*SetTaskHubRequest)(nil),     // 6: reprise.v1.SetTaskHubRequest
-	(*SetTaskHubResponse)(nil),    // 7: reprise.v1.SetTaskHubResponse
-	(*DeleteTaskHubRequest)(nil),  // 8: reprise.v1.DeleteTaskHubRequest
-	(*DeleteTaskHubResponse)(nil), // 9: reprise.v1.DeleteTaskHubResponse
-	(*Canary)(nil),                // 10: reprise.v1.Canary
-	(*SetCanaryRequest)(nil),      // 11: reprise.v1.SetCanaryRequest
-	(*SetCanaryResponse)(nil),     // 12: reprise.v1.SetCanaryResponse
-	(*ListReleasesRequest)(nil),   // 13: reprise.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),  // 14: reprise.v1.ListReleasesResponse
-	(*ReleaseUse)(nil),            // 15: reprise.v1.ReleaseUse
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
-	(*fieldmaskpb.FieldMask)(nil), // 17: google.protobuf.FieldMask
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*TaskHub)(nil),                 // 0: reprise.v1.TaskHub
+	(*TaskHubSettings)(nil),         // 1: reprise.v1.TaskHubSettings
+	(*GetTaskHubRequest)(nil),       // 2: reprise.v1.GetTaskHubRequest
+	(*GetTaskHubResponse)(nil),      // 3: reprise.v1.GetTaskHubResponse
+	(*ListTaskHubsRequest)(nil),     // 4: reprise.v1.ListTaskHubsRequest
+	(*ListTaskHubsResponse)(nil),    // 5: reprise.v1.ListTaskHubsResponse
+	(*SetTaskHubRequest)(nil),       // 6: reprise.v1.SetTaskHubRequest
+	(*SetTaskHubResponse)(nil),      // 7: reprise.v1.SetTaskHubResponse
+	(*DeleteTaskHubRequest)(nil),    // 8: reprise.v1.DeleteTaskHubRequest
+	(*DeleteTaskHubResponse)(nil),   // 9: reprise.v1.DeleteTaskHubResponse
+	(*Canary)(nil),                  // 10: reprise.v1.Canary
+	(*SetCanaryRequest)(nil),        // 11: reprise.v1.SetCanaryRequest
+	(*SetCanaryResponse)(nil),       // 12: reprise.v1.SetCanaryResponse
+	(*WithdrawReleaseRequest)(nil),  // 13: reprise.v1.WithdrawReleaseRequest
+	(*WithdrawReleaseResponse)(nil), // 14: reprise.v1.WithdrawReleaseResponse
+	(*ListReleasesRequest)(nil),     // 15: reprise.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),    // 16: reprise.v1.ListReleasesResponse
+	(*ReleaseUse)(nil),              // 17: reprise.v1.ReleaseUse
+	(*durationpb.Duration)(nil),     // 18: google.protobuf.Duration
+	(*fieldmaskpb.FieldMask)(nil),   // 19: google.protobuf.FieldMask
+	(*timestamppb.Timestamp)(nil),   // 20: google.protobuf.Timestamp
 }
 var file_reprise_v1_hubs_proto_depIdxs = []int32{
 	1,  // 0: reprise.v1.TaskHub.settings:type_name -> reprise.v1.TaskHubSettings
 	10, // 1: reprise.v1.TaskHub.canary:type_name -> reprise.v1.Canary
-	16, // 2: reprise.v1.TaskHubSettings.retain_completed:type_name -> google.protobuf.Duration
-	16, // 3: reprise.v1.TaskHubSettings.retain_failed:type_name -> google.protobuf.Duration
-	16, // 4: reprise.v1.TaskHubSettings.retain_canceled:type_name -> google.protobuf.Duration
-	16, // 5: reprise.v1.TaskHubSettings.retain_terminated:type_name -> google.protobuf.Duration
-	16, // 6: reprise.v1.TaskHubSettings.retain_entities:type_name -> google.protobuf.Duration
+	18, // 2: reprise.v1.TaskHubSettings.retain_completed:type_name -> google.protobuf.Duration
+	18, // 3: reprise.v1.TaskHubSettings.retain_failed:type_name -> google.protobuf.Duration
+	18, // 4: reprise.v1.TaskHubSettings.retain_canceled:type_name -> google.protobuf.Duration
+	18, // 5: reprise.v1.TaskHubSettings.retain_terminated:type_name -> google.protobuf.Duration
+	18, // 6: reprise.v1.TaskHubSettings.retain_entities:type_name -> google.protobuf.Duration
 	0,  // 7: reprise.v1.GetTaskHubResponse.hub:type_name -> reprise.v1.TaskHub
 	0,  // 8: reprise.v1.ListTaskHubsResponse.hubs:type_name -> reprise.v1.TaskHub
 	1,  // 9: reprise.v1.SetTaskHubRequest.settings:type_name -> reprise.v1.TaskHubSettings
-	17, // 10: reprise.v1.SetTaskHubRequest.update_mask:type_name -> google.protobuf.FieldMask
-	18, // 11: reprise.v1.Canary.since:type_name -> google.protobuf.Timestamp
-	18, // 12: reprise.v1.Canary.stopped:type_name -> google.protobuf.Timestamp
+	19, // 10: reprise.v1.SetTaskHubRequest.update_mask:type_name -> google.protobuf.FieldMask
+	20, // 11: reprise.v1.Canary.since:type_name -> google.protobuf.Timestamp
+	20, // 12: reprise.v1.Canary.stopped:type_name -> google.protobuf.Timestamp
 	10, // 13: reprise.v1.SetCanaryRequest.canary:type_name -> reprise.v1.Canary
 	10, // 14: reprise.v1.ListReleasesResponse.canary:type_name -> reprise.v1.Canary
-	15, // 15: reprise.v1.ListReleasesResponse.releases:type_name -> reprise.v1.ReleaseUse
+	17, // 15: reprise.v1.ListReleasesResponse.releases:type_name -> reprise.v1.ReleaseUse
 	2,  // 16: reprise.v1.TaskHubService.GetTaskHub:input_type -> reprise.v1.GetTaskHubRequest
 	4,  // 17: reprise.v1.TaskHubService.ListTaskHubs:input_type -> reprise.v1.ListTaskHubsRequest
 	6,  // 18: reprise.v1.TaskHubService.SetTaskHub:input_type -> reprise.v1.SetTaskHubRequest
 	8,  // 19: reprise.v1.TaskHubService.DeleteTaskHub:input_type -> reprise.v1.DeleteTaskHubRequest
-	13, // 20: reprise.v1.TaskHubService.ListReleases:input_type -> reprise.v1.ListReleasesRequest
+	15, // 20: reprise.v1.TaskHubService.ListReleases:input_type -> reprise.v1.ListReleasesRequest
 	11, // 21: reprise.v1.TaskHubService.SetCanary:input_type -> reprise.v1.SetCanaryRequest
-	3,  // 22: reprise.v1.TaskHubService.GetTaskHub:output_type -> reprise.v1.GetTaskHubResponse
-	5,  // 23: reprise.v1.TaskHubService.ListTaskHubs:output_type -> reprise.v1.ListTaskHubsResponse
-	7,  // 24: reprise.v1.TaskHubService.SetTaskHub:output_type -> reprise.v1.SetTaskHubResponse
-	9,  // 25: reprise.v1.TaskHubService.DeleteTaskHub:output_type -> reprise.v1.DeleteTaskHubResponse
-	14, // 26: reprise.v1.TaskHubService.ListReleases:output_type -> reprise.v1.ListReleasesResponse
-	12, // 27: reprise.v1.TaskHubService.SetCanary:output_type -> reprise.v1.SetCanaryResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
+	13, // 22: reprise.v1.TaskHubService.WithdrawRelease:input_type -> reprise.v1.WithdrawReleaseRequest
+	3,  // 23: reprise.v1.TaskHubService.GetTaskHub:output_type -> reprise.v1.GetTaskHubResponse
+	5,  // 24: reprise.v1.TaskHubService.ListTaskHubs:output_type -> reprise.v1.ListTaskHubsResponse
+	7,  // 25: reprise.v1.TaskHubService.SetTaskHub:output_type -> reprise.v1.SetTaskHubResponse
+	9,  // 26: reprise.v1.TaskHubService.DeleteTaskHub:output_type -> reprise.v1.DeleteTaskHubResponse
+	16, // 27: reprise.v1.TaskHubService.ListReleases:output_type -> reprise.v1.ListReleasesResponse
+	12, // 28: reprise.v1.TaskHubService.SetCanary:output_type -> reprise.v1.SetCanaryResponse
+	14, // 29: reprise.v1.TaskHubService.WithdrawRelease:output_type -> reprise.v1.WithdrawReleaseResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
 	16, // [16:16] is the sub-list for extension type_name
 	16, // [16:16] is the sub-list for extension extendee
 	0,  // [0:16] is the sub-list for field type_name
@@ -1128,7 +1236,7 @@ func file_reprise_v1_hubs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_hubs_proto_rawDesc), len(file_reprise_v1_hubs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,12 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TaskHubService_GetTaskHub_FullMethodName    = "/reprise.v1.TaskHubService/GetTaskHub"
-	TaskHubService_ListTaskHubs_FullMethodName  = "/reprise.v1.TaskHubService/ListTaskHubs"
-	TaskHubService_SetTaskHub_FullMethodName    = "/reprise.v1.TaskHubService/SetTaskHub"
-	TaskHubService_DeleteTaskHub_FullMethodName = "/reprise.v1.TaskHubService/DeleteTaskHub"
-	TaskHubService_ListReleases_FullMethodName  = "/reprise.v1.TaskHubService/ListReleases"
-	TaskHubService_SetCanary_FullMethodName     = "/reprise.v1.TaskHubService/SetCanary"
+	TaskHubService_GetTaskHub_FullMethodName      = "/reprise.v1.TaskHubService/GetTaskHub"
+	TaskHubService_ListTaskHubs_FullMethodName    = "/reprise.v1.TaskHubService/ListTaskHubs"
+	TaskHubService_SetTaskHub_FullMethodName      = "/reprise.v1.TaskHubService/SetTaskHub"
+	TaskHubService_DeleteTaskHub_FullMethodName   = "/reprise.v1.TaskHubService/DeleteTaskHub"
+	TaskHubService_ListReleases_FullMethodName    = "/reprise.v1.TaskHubService/ListReleases"
+	TaskHubService_SetCanary_FullMethodName       = "/reprise.v1.TaskHubService/SetCanary"
+	TaskHubService_WithdrawRelease_FullMethodName = "/reprise.v1.TaskHubService/WithdrawRelease"
 )
 
 // TaskHubServiceClient is the client API for TaskHubService service.
@@ -49,6 +50,8 @@ type TaskHubServiceClient interface {
 	ListReleases(ctx context.Context, in *ListReleasesRequest, opts ...grpc.CallOption) (*ListReleasesResponse, error)
 	// SetCanary sets or ends the canary of that task hub. It returns when that is committed.
 	SetCanary(ctx context.Context, in *SetCanaryRequest, opts ...grpc.CallOption) (*SetCanaryResponse, error)
+	// WithdrawRelease takes all work from a release of the Go workers of that task hub. It returns when that is committed.
+	WithdrawRelease(ctx context.Context, in *WithdrawReleaseRequest, opts ...grpc.CallOption) (*WithdrawReleaseResponse, error)
 }
 
 type taskHubServiceClient struct {
@@ -119,6 +122,16 @@ func (c *taskHubServiceClient) SetCanary(ctx context.Context, in *SetCanaryReque
 	return out, nil
 }
 
+func (c *taskHubServiceClient) WithdrawRelease(ctx context.Context, in *WithdrawReleaseRequest, opts ...grpc.CallOption) (*WithdrawReleaseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WithdrawReleaseResponse)
+	err := c.cc.Invoke(ctx, TaskHubService_WithdrawRelease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TaskHubServiceServer is the server API for TaskHubService service.
 // All implementations must embed UnimplementedTaskHubServiceServer
 // for forward compatibility.
@@ -139,6 +152,8 @@ type TaskHubServiceServer interface {
 	ListReleases(context.Context, *ListReleasesRequest) (*ListReleasesResponse, error)
 	// SetCanary sets or ends the canary of that task hub. It returns when that is committed.
 	SetCanary(context.Context, *SetCanaryRequest) (*SetCanaryResponse, error)
+	// WithdrawRelease takes all work from a release of the Go workers of that task hub. It returns when that is committed.
+	WithdrawRelease(context.Context, *WithdrawReleaseRequest) (*WithdrawReleaseResponse, error)
 	mustEmbedUnimplementedTaskHubServiceServer()
 }
 
@@ -166,6 +181,9 @@ func (UnimplementedTaskHubServiceServer) ListReleases(context.Context, *ListRele
 }
 func (UnimplementedTaskHubServiceServer) SetCanary(context.Context, *SetCanaryRequest) (*SetCanaryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetCanary not implemented")
+}
+func (UnimplementedTaskHubServiceServer) WithdrawRelease(context.Context, *WithdrawReleaseRequest) (*WithdrawReleaseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WithdrawRelease not implemented")
 }
 func (UnimplementedTaskHubServiceServer) mustEmbedUnimplementedTaskHubServiceServer() {}
 func (UnimplementedTaskHubServiceServer) testEmbeddedByValue()                        {}
@@ -296,6 +314,24 @@ func _TaskHubService_SetCanary_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TaskHubService_WithdrawRelease_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WithdrawReleaseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubServiceServer).WithdrawRelease(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubService_WithdrawRelease_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubServiceServer).WithdrawRelease(ctx, req.(*WithdrawReleaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TaskHubService_ServiceDesc is the grpc.ServiceDesc for TaskHubService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -326,6 +362,10 @@ var TaskHubService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetCanary",
 			Handler:    _TaskHubService_SetCanary_Handler,
+		},
+		{
+			MethodName: "WithdrawRelease",
+			Handler:    _TaskHubService_WithdrawRelease_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -921,7 +921,9 @@ type GoWorker struct {
 	// withheld says why names have not passed preflight. That of an entity is "@name".
 	Withheld map[string]string `protobuf:"bytes,7,rep,name=withheld,proto3" json:"withheld,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// stopping is set if it takes no new work.
-	Stopping      bool `protobuf:"varint,8,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Stopping bool `protobuf:"varint,8,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	// withdrawn is set, together with stopping, if its release is withdrawn.
+	Withdrawn     bool `protobuf:"varint,9,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1008,6 +1010,13 @@ func (x *GoWorker) GetWithheld() map[string]string {
 func (x *GoWorker) GetStopping() bool {
 	if x != nil {
 		return x.Stopping
+	}
+	return false
+}
+
+func (x *GoWorker) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
 	}
 	return false
 }
@@ -1211,7 +1220,7 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05value\x18\x02 \x01(\v2\x1b.reprise.v1.Worker.VersionsR\x05value:\x028\x01\x1a&\n" +
 	"\bVersions\x12\x1a\n" +
-	"\bversions\x18\x01 \x03(\tR\bversions\"\x96\x03\n" +
+	"\bversions\x18\x01 \x03(\tR\bversions\"\xb4\x03\n" +
 	"\bGoWorker\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x18\n" +
 	"\aprogram\x18\x02 \x01(\tR\aprogram\x12\x12\n" +
@@ -1220,7 +1229,8 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x06labels\x18\x05 \x03(\v2 .reprise.v1.GoWorker.LabelsEntryR\x06labels\x12\x1a\n" +
 	"\bversions\x18\x06 \x03(\tR\bversions\x12>\n" +
 	"\bwithheld\x18\a \x03(\v2\".reprise.v1.GoWorker.WithheldEntryR\bwithheld\x12\x1a\n" +
-	"\bstopping\x18\b \x01(\bR\bstopping\x1a9\n" +
+	"\bstopping\x18\b \x01(\bR\bstopping\x12\x1c\n" +
+	"\twithdrawn\x18\t \x01(\bR\twithdrawn\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +

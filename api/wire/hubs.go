@@ -69,6 +69,7 @@ func Releases(m *reprisev1.ListReleasesResponse) history.Releases {
 	for _, u := range m.GetReleases() {
 		r.All = append(r.All, history.ReleaseUse{
 			Release: u.GetRelease(), Workers: int(u.GetWorkers()), Open: u.GetOpen(), Recent: u.GetRecent(), Failed: u.GetFailed(), Needed: u.GetNeeded(),
+			Withdrawn: u.GetWithdrawn(),
 		})
 	}
 	return r
@@ -79,7 +80,7 @@ func FromReleases(r history.Releases) *reprisev1.ListReleasesResponse {
 	m := &reprisev1.ListReleasesResponse{Canary: FromCanary(r.Canary), AtLeast: r.AtLeast}
 	for _, u := range r.All {
 		m.Releases = append(m.Releases, &reprisev1.ReleaseUse{
-			Release: u.Release, Workers: int64(u.Workers), Open: u.Open, Recent: u.Recent, Failed: u.Failed, Needed: u.Needed,
+			Release: u.Release, Workers: int64(u.Workers), Open: u.Open, Recent: u.Recent, Failed: u.Failed, Needed: u.Needed, Withdrawn: u.Withdrawn,
 		})
 	}
 	return m

@@ -43,7 +43,7 @@ func fromGoWorker(g *history.GoWorker) *reprisev1.GoWorker {
 	}
 	m := &reprisev1.GoWorker{
 		Process: text(g.Process), Program: text(g.Program), Code: text(g.Code), Release: text(g.Release),
-		Labels: map[string]string{}, Withheld: map[string]string{}, Stopping: g.Stopping,
+		Labels: map[string]string{}, Withheld: map[string]string{}, Stopping: g.Stopping, Withdrawn: g.Withdrawn,
 	}
 	for key, value := range g.Labels {
 		m.Labels[text(key)] = text(value)
@@ -74,7 +74,7 @@ func Workers(list *reprisev1.ListWorkersResponse) (all []history.Worker) {
 		if g := m.GetGo(); g != nil {
 			w.Go = &history.GoWorker{
 				Process: g.GetProcess(), Program: g.GetProgram(), Code: g.GetCode(), Release: g.GetRelease(),
-				Labels: g.GetLabels(), Versions: g.GetVersions(), Withheld: g.GetWithheld(), Stopping: g.GetStopping(),
+				Labels: g.GetLabels(), Versions: g.GetVersions(), Withheld: g.GetWithheld(), Stopping: g.GetStopping(), Withdrawn: g.GetWithdrawn(),
 			}
 			w.Names = new([history.WorkKinds][]string)
 			for kind, names := range filter {

@@ -136,17 +136,18 @@ var permissions = map[string]access.Need{
 	reprisev1.DrainService_DrainNode_FullMethodName:           adminOfAll,
 	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    adminOfAll,
 
-	reprisev1.TaskHubService_GetTaskHub_FullMethodName:    reader,
-	reprisev1.TaskHubService_ListTaskHubs_FullMethodName:  readerOfAll,
-	reprisev1.TaskHubService_ListReleases_FullMethodName:  reader,
-	reprisev1.TaskHubService_SetCanary_FullMethodName:     operator,
-	reprisev1.TaskHubService_SetTaskHub_FullMethodName:    adminOfAll,
-	reprisev1.TaskHubService_DeleteTaskHub_FullMethodName: adminOfAll,
-	reprisev1.CompactService_CompactNode_FullMethodName:   adminOfAll,
-	reprisev1.JobService_StartJob_FullMethodName:          operator, // see callOf
-	reprisev1.JobService_GetJob_FullMethodName:            reader,
-	reprisev1.JobService_ListJobs_FullMethodName:          reader,
-	reprisev1.JobService_CancelJob_FullMethodName:         operator,
+	reprisev1.TaskHubService_GetTaskHub_FullMethodName:      reader,
+	reprisev1.TaskHubService_ListTaskHubs_FullMethodName:    readerOfAll,
+	reprisev1.TaskHubService_ListReleases_FullMethodName:    reader,
+	reprisev1.TaskHubService_WithdrawRelease_FullMethodName: operator,
+	reprisev1.TaskHubService_SetCanary_FullMethodName:       operator,
+	reprisev1.TaskHubService_SetTaskHub_FullMethodName:      adminOfAll,
+	reprisev1.TaskHubService_DeleteTaskHub_FullMethodName:   adminOfAll,
+	reprisev1.CompactService_CompactNode_FullMethodName:     adminOfAll,
+	reprisev1.JobService_StartJob_FullMethodName:            operator, // see callOf
+	reprisev1.JobService_GetJob_FullMethodName:              reader,
+	reprisev1.JobService_ListJobs_FullMethodName:            reader,
+	reprisev1.JobService_CancelJob_FullMethodName:           operator,
 
 	reprisev1.ScheduleService_CreateSchedule_FullMethodName:   operator,
 	reprisev1.ScheduleService_ReplaceSchedule_FullMethodName:  operator,
@@ -290,6 +291,8 @@ func subjectOf(req, answer any) (about access.Subject) {
 			return access.Subject{Change: fmt.Sprintf("percent=%v auto-stop=%t release=%q", c.GetPercent(), c.GetAutoStop(), c.GetRelease())}
 		}
 		return access.Subject{Change: "end"}
+	case *reprisev1.WithdrawReleaseRequest:
+		return access.Subject{Change: fmt.Sprintf("undo=%t release=%q", m.GetUndo(), history.ReleaseName(m.GetRelease()))}
 	case *reprisev1.RemoveNodeRequest:
 		return access.Subject{Node: m.GetName()}
 	case *reprisev1.RevokeNodeRequest:

@@ -165,6 +165,7 @@ const mayCall = `
 /reprise.v1.TaskHubService/ListTaskHubs          root node
 /reprise.v1.TaskHubService/SetCanary             operate administer root node
 /reprise.v1.TaskHubService/SetTaskHub            root node
+/reprise.v1.TaskHubService/WithdrawRelease       operate administer root node
 `
 
 // Each method with each kind of credential: missing, wrong, of somebody else, expired, insufficient

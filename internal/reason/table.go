@@ -34,6 +34,7 @@ const (
 	NoActiveWorker  Code = "no-active-worker"
 	NoGoWorker      Code = "no-go-worker"
 	WorkersStopping Code = "workers-stopping"
+	Withdrawn       Code = "release-withdrawn"
 	OtherVersions   Code = "other-versions"
 	WorkersSilent   Code = "workers-silent"
 	WorkerCame      Code = "worker-came"
@@ -144,6 +145,8 @@ var table = []row{
 	{code: NoActiveWorker, within: Unbound, passes: true, texts: []string{"no worker that takes work runs %s"}, workers: true, person: true},
 	{code: NoGoWorker, within: Unbound, texts: []string{"no worker that binds it is connected"}, workers: true, person: true, advice: startGoWorker},
 	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
+	{code: Withdrawn, within: Unbound, texts: []string{"only workers of the withdrawn release %s bind it"}, workers: true, person: true,
+		advice: []Advice{{`Start a worker of another release. Or, if this one is good, take it back with "reprise withdraw --undo"`, "workers"}}},
 	{code: OtherVersions, within: Unbound, texts: []string{"the connected workers bind only other versions: %s"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker that binds {work}, such as one of the release that started the instance", "workers"}}},
 	{code: WorkersSilent, within: Unbound, texts: []string{"its workers do not answer"}, title: "%s waits for workers that do not answer", workers: true, person: true,

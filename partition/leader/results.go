@@ -136,6 +136,9 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	}
 	ac.endIfFailed(ac.retract(a))
 	ac.noteFailed(a, f, next)
+	if f.RetryAfter() == 0 && ac.cfg.atLevel(history.EditionLevel) {
+		a.row.Failures++
+	}
 	if waitsForKey {
 		a.row.Attempt-- // the function has not run, so the next attempt has the same number
 	}
