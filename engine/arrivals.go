@@ -269,21 +269,3 @@ func untaken(lists ...[]arrival) []history.Untaken {
 }
 
 func byOrder(a, b arrival) int { return cmp.Compare(a.order(), b.order()) }
-
-// unseen returns the arrivals that the code has not seen, in arrival order.
-func (x *Execution) unseen(of *arrivals) []arrival {
-	var left []arrival
-	for _, q := range of.queues {
-		left = append(left, q.arrived...)
-	}
-	for _, p := range x.settled {
-		if p.queue != nil && p.queue.arrivals == of {
-			left = append(left, p.got)
-		}
-	}
-	for _, p := range of.unread {
-		left = append(left, p.got)
-	}
-	slices.SortFunc(left, byOrder)
-	return left
-}

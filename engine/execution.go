@@ -280,7 +280,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
 	x.decided, x.jitter, x.kept.repeats, x.growth.bytes = nil, nil, nil, 0
-	wasGuarded := x.notes.guardsRewinds
+	wasGuarded, oldPosition := x.notes.guardsRewinds, x.position
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
 	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0
@@ -304,6 +304,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		left := x.unseenEvents(arrived)
 		episode.Buffered, episode.Untaken = len(left), untaken(left)
 	}
+	episode.Unseen = x.unseenIn(episode, arrived, oldPosition)
 	episode.UnseenResults = x.unseenResults(arrived)
 	x.decided = nil // their payloads would stay until the next episode
 	return episode, nil
@@ -315,7 +316,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
-		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left,
+		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
 		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level), NextLocal: x.gate.next,
 	}
 }

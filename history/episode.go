@@ -80,6 +80,12 @@ type Episode struct {
 	ToCheck, InForce []StepToCheck
 	// NextLocal needs [EditionLevel].
 	NextLocal *NextLocal
+	// Unseen are the recorded events and updates that the code has not seen: those of this episode, and at the end
+	// all. It needs [EditionLevel].
+	Unseen Unseen
+	// Backlog has each name of what Buffered counts, if Untaken cannot list all of that. It is empty if there are
+	// more than [MaxUntaken] names. It needs [EditionLevel].
+	Backlog []Untaken
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.
 	Release uint64
@@ -136,7 +142,7 @@ const publishingVersion = pack.Version + 1
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
 	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil, e.Guarded,
-		len(e.ToCheck) > 0, len(e.InForce) > 0, e.NextLocal != nil)
+		len(e.ToCheck) > 0, len(e.InForce) > 0, e.NextLocal != nil, len(e.Unseen) > 0, len(e.Backlog) > 0)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -202,6 +208,8 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	list(c, &e.ToCheck)
 	list(c, &e.InForce)
 	pointer(c, &e.NextLocal)
+	pack.Binary(c, &e.Unseen)
+	list(c, &e.Backlog)
 }
 
 func (p *Published) fields(c *pack.Codec) {

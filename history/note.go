@@ -32,8 +32,10 @@ type Note struct {
 	MoreEvents bool
 	// Writer is set on the result of an attempt that has written to streams.
 	Writer *WriterNote
-	// With is the start that comes with an event, or the event that comes with a start.
+	// With is the start that comes with an event or an update, or the event that comes with a start.
 	With Body
+	// Timeout is that of such a start. It counts from when the start is carried out, and needs [EditionLevel].
+	Timeout time.Duration
 	// Left is set on a recorded [OrchestratorStarted]. It is that of the [Episode].
 	Left *LeftEvents
 	// Timer is the name that the code has given to a [TimerCreated].
@@ -189,7 +191,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -220,6 +222,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Guarded)
 	pack.Number(c, &n.GaveUp)
 	pointer(c, &n.Guard)
+	pack.Number(c, &n.Timeout)
 }
 
 // bodyField stores a body that may be nil.

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"math/bits"
 	"strconv"
 	"strings"
 	"time"
@@ -16,10 +17,12 @@ type Untaken struct {
 	Update  bool      `json:"update,omitempty"` // else it is an event
 	Arrived time.Time `json:"arrived,omitzero"`
 	Bytes   int       `json:"bytes"` // the size of its payload
-	// More is only set in the last one, alone: so many more are not listed.
+	// More is set in the last one, and in the last of the Replaced ones, without a name: so many more are not listed.
 	More int64 `json:"more,omitempty"`
 	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it has not seen it.
 	Skipped string `json:"skipped,omitempty"`
+	// Replaced is set if it came to an earlier run of edition 2, which a start has replaced. Its data is gone.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // MaxUntaken is how many events and updates that the code has not taken are listed.
@@ -42,6 +45,10 @@ func UntakenOf(e Event) (u Untaken, ok bool) {
 
 // String describes it in a few words.
 func (u Untaken) String() string {
+	if u.Replaced {
+		u.Replaced = false
+		return u.String() + ", left by a replaced run"
+	}
 	if u.More > 0 {
 		return fmt.Sprintf("%d more", u.More)
 	}
@@ -64,6 +71,38 @@ func (u *Untaken) fields(c *pack.Codec) {
 	c.Time(&u.Arrived)
 	pack.Number(c, &u.Bytes)
 	pack.Text(c, &u.Skipped)
+}
+
+// Unseen is a set of the events and updates in a history. It names each by how many newer ones of its kind there are.
+type Unseen []byte
+
+// Add adds an event or an update.
+func (s *Unseen) Add(update bool, newer int) {
+	if missing := newer/4 + 1 - len(*s); missing > 0 {
+		*s = append(*s, make([]byte, missing)...)
+	}
+	(*s)[newer/4] |= unseenBit(update, newer)
+}
+
+// Has reports whether an event or an update is in the set.
+func (s Unseen) Has(update bool, newer int) bool {
+	return newer/4 < len(s) && s[newer/4]&unseenBit(update, newer) != 0
+}
+
+// Len returns the size of the set.
+func (s Unseen) Len() (n int) {
+	for _, b := range s {
+		n += bits.OnesCount8(b)
+	}
+	return n
+}
+
+// unseenBit gives the lower half of each byte to events, and the upper half to updates.
+func unseenBit(update bool, newer int) byte {
+	if update {
+		return 0x10 << (newer % 4)
+	}
+	return 1 << (newer % 4)
 }
 
 // LeftEvents are the external events in a history that the code has not looked at.

@@ -154,6 +154,13 @@ type Record struct {
 	// DroppedEvents counts the events that had no room since. Both need edition 2.
 	Overrun       *history.Failure
 	DroppedEvents int64
+	// Backlog is that of the last [history.Episode].
+	Backlog []history.Untaken
+	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. startBytes is
+	// the size of the starts that messages have in the history. They need format level 7.
+	inherited     []history.Untaken
+	moreInherited int64
+	startBytes    int
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
@@ -174,7 +181,8 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
+			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.startBytes > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -285,6 +293,10 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Number(c, &r.DroppedEvents)
 	c.Bool(&r.repeated)
 	guardField(c, &r.guard)
+	rows.ValuesField(c, &r.Backlog)
+	rows.ValuesField(c, &r.inherited)
+	pack.Number(c, &r.moreInherited)
+	pack.Number(c, &r.startBytes)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

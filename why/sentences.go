@@ -37,6 +37,24 @@ func aboutSkipped(id history.InstanceID, all []history.Untaken) (sentences []str
 	return sentences
 }
 
+// aboutReplaced names the newest event that the replaced runs of an instance have not taken, and counts them all.
+func aboutReplaced(id history.InstanceID, all []history.Untaken) []string {
+	var n int64
+	var newest history.Untaken
+	for _, u := range all {
+		if !u.Replaced {
+			continue
+		}
+		if n += max(u.More, 1); u.More == 0 {
+			newest, newest.Replaced = u, false
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Replaced runs of %s have left %d of their events untaken, such as %s. No run gets them.", id, n, newest)}
+}
+
 // aboutChecks names the steps that a person must check.
 func aboutChecks(id history.InstanceID, steps []history.StepToCheck) []string {
 	if len(steps) == 0 {
@@ -69,7 +87,7 @@ func aboutCancel(l Link, f Facts) []string {
 func aboutUntaken(all []history.Untaken) []string {
 	var n int64
 	for _, u := range all {
-		if u.Skipped == "" {
+		if u.Skipped == "" && !u.Replaced {
 			n += max(u.More, 1)
 		}
 	}

@@ -138,10 +138,12 @@ type Untaken struct {
 	Arrived *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=arrived,proto3" json:"arrived,omitempty"`
 	// bytes is the size of its payload.
 	Bytes int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// more is only set in the last one, alone: so many more are not listed.
+	// more is set in the last one, and in the last of the replaced ones, without a name: so many more are not listed.
 	More int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	// skipped says why the code cannot decode it and has skipped it for good. Empty: it still waits.
-	Skipped       string `protobuf:"bytes,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Skipped string `protobuf:"bytes,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// replaced is set if it came to an earlier run, which a start has replaced.
+	Replaced      bool `protobuf:"varint,7,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +218,13 @@ func (x *Untaken) GetSkipped() string {
 		return x.Skipped
 	}
 	return ""
+}
+
+func (x *Untaken) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
 }
 
 // Cause is one reason why an instance stands still.
@@ -569,14 +578,15 @@ var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\n" +
 	"\x17reprise/v1/causes.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19reprise/v1/limiters.proto\x1a\x17reprise/v1/queues.proto\"\xaf\x01\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19reprise/v1/limiters.proto\x1a\x17reprise/v1/queues.proto\"\xcb\x01\n" +
 	"\aUntaken\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\bR\x06update\x124\n" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\x03R\x04more\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\tR\askipped\"\x92\x06\n" +
+	"\askipped\x18\x06 \x01(\tR\askipped\x12\x1a\n" +
+	"\breplaced\x18\a \x01(\bR\breplaced\"\x92\x06\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +

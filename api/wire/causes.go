@@ -51,7 +51,7 @@ func cause(c *reprisev1.Cause) history.Cause {
 func FromUntaken(untaken []history.Untaken) []*reprisev1.Untaken {
 	var all []*reprisev1.Untaken
 	for _, u := range untaken {
-		all = append(all, &reprisev1.Untaken{Name: u.Name, Update: u.Update, Arrived: FromTime(u.Arrived), Bytes: int64(u.Bytes), More: u.More, Skipped: u.Skipped})
+		all = append(all, &reprisev1.Untaken{Name: u.Name, Update: u.Update, Arrived: FromTime(u.Arrived), Bytes: int64(u.Bytes), More: u.More, Skipped: u.Skipped, Replaced: u.Replaced})
 	}
 	return all
 }
@@ -60,7 +60,7 @@ func FromUntaken(untaken []history.Untaken) []*reprisev1.Untaken {
 func Untaken(m []*reprisev1.Untaken) []history.Untaken {
 	var all []history.Untaken
 	for _, u := range m {
-		all = append(all, history.Untaken{Name: u.GetName(), Update: u.GetUpdate(), Arrived: Time(u.GetArrived()), Bytes: int(u.GetBytes()), More: u.GetMore(), Skipped: u.GetSkipped()})
+		all = append(all, history.Untaken{Name: u.GetName(), Update: u.GetUpdate(), Arrived: Time(u.GetArrived()), Bytes: int(u.GetBytes()), More: u.GetMore(), Skipped: u.GetSkipped(), Replaced: u.GetReplaced()})
 	}
 	return all
 }

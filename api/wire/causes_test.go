@@ -17,7 +17,7 @@ func TestCauses(t *testing.T) {
 		State: history.ActivityRunning, Attempt: 2, LastFailure: "f", Node: "a", Token: "t", Overdue: 3, Lost: true, More: 4, OnWorker: true, OnGoWorker: true, Worker: "w",
 		Limiter: &history.LimiterWait{Limiter: "l"}, Queue: &history.QueuePosition{Number: 4},
 	}
-	untaken := history.Untaken{Name: "paid", Update: true, Arrived: at, Bytes: 5, More: 6, Skipped: "s"}
+	untaken := history.Untaken{Name: "paid", Update: true, Arrived: at, Bytes: 5, More: 6, Skipped: "s", Replaced: true}
 	for _, v := range []reflect.Value{reflect.ValueOf(cause), reflect.ValueOf(untaken)} {
 		for i := range v.NumField() {
 			if v.Field(i).IsZero() {

@@ -174,7 +174,7 @@ func checkNotes(e *history.Episode) error {
 		return errors.New("it counts less than no events")
 	case e.Left != nil && (len(e.Left.Oldest) != min(e.Left.Count, history.MaxUntaken) || e.Left.Count < e.Unread || e.Left.Count-e.Unread > e.Buffered):
 		return errors.New("its counts of untaken events do not agree")
-	case max(len(e.Untaken), len(e.OldestUnread)) > history.MaxUntaken+1 || len(e.Skipped) > history.MaxSkipped || len(e.Retries) > history.MaxCodeRetries:
+	case max(len(e.Untaken), len(e.OldestUnread), len(e.Backlog)) > history.MaxUntaken+1 || len(e.Skipped) > history.MaxSkipped || len(e.Retries) > history.MaxCodeRetries:
 		return fmt.Errorf("it lists %d untaken events, %d skipped ones and %d retries", len(e.Untaken)+len(e.OldestUnread), len(e.Skipped), len(e.Retries))
 	}
 	const overhead = 8 // of a name
@@ -184,7 +184,7 @@ func checkNotes(e *history.Episode) error {
 			bytes += len(name) + overhead
 		}
 	}
-	for _, list := range [][]history.Untaken{e.Untaken, e.OldestUnread, e.Skipped} {
+	for _, list := range [][]history.Untaken{e.Untaken, e.OldestUnread, e.Skipped, e.Backlog} {
 		for _, u := range list {
 			bytes += len(u.Name) + len(u.Skipped)
 		}

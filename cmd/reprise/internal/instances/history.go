@@ -93,8 +93,8 @@ func printUntaken(ctx context.Context, p *cli.Program, c *client.Client, id, exe
 		label = "not taken"
 	}
 	for _, u := range in.Untaken {
-		if u.Skipped != "" {
-			continue // the history shows it
+		if u.Skipped != "" || u.Replaced {
+			continue // the history shows it, or it belongs to another one
 		}
 		if err := cli.Printf(p.Stdout, "%s: %s\n", label, u); err != nil {
 			return err
