@@ -32,7 +32,7 @@ func (n *Node) correctSchedules(ctx context.Context) {
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			n.log.Info("could not check the schedules of release 0.3 yet; trying again", "error", err)
+			n.log.Info("could not check the schedules of Reprise 0.3 yet; trying again", "error", err)
 		}
 		if !chans.Sleep(ctx, pause) {
 			return
@@ -76,7 +76,7 @@ func (n *Node) wakeMisreadIn(ctx context.Context, hub history.TaskHub) error {
 			if err != nil {
 				return fmt.Errorf("wake schedule %q: %w", v.Spec.Name, err)
 			}
-			n.log.Warn("found a schedule that release 0.3 has misread; its days change", "hub", string(hub), "schedule", v.Spec.Name, "cron", v.Spec.Cron, "misread", cron.AsRelease03(v.Spec.Cron))
+			n.log.Warn("found a schedule that Reprise 0.3 has misread; its days change", "hub", string(hub), "schedule", v.Spec.Name, "cron", v.Spec.Cron, "misread", cron.AsRelease03(v.Spec.Cron))
 		}
 		if cursor = next; cursor == "" {
 			return nil

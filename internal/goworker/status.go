@@ -57,7 +57,7 @@ func (w *Worker) Log() *slog.Logger { return w.cfg.Log }
 // LogStart says with which settings the worker runs.
 func (w *Worker) LogStart(hub history.TaskHub) {
 	limit := w.cfg.Memory.Limit
-	w.cfg.Log.Info("worker started", "taskhub", string(hub), "program", w.cfg.Program, "release", layout.Release,
+	w.cfg.Log.Info("worker started; program is the release of your code, and release that of Reprise", "taskhub", string(hub), "program", w.cfg.Program, "release", layout.Release,
 		"activities", w.cfg.Limits[history.ActivityWork], "budget", fmt.Sprintf("%dMiB", limit.Bytes>>20), "source", limit.Source)
 	if limit.Bytes < limit.Minimum() {
 		w.cfg.Log.Warn("the memory budget is below the minimum; with large payloads the worker may use more, and be killed for it",

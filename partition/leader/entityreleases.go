@@ -77,7 +77,7 @@ func (ew *entityWaits) noteDrop(in *loadedInstance, j *job) error {
 	if d == nil || j.batch.Writer == in.record.Writer || bytes.Equal(j.batch.State, j.entity.State) {
 		return nil
 	}
-	ew.logger.Warn("an older release dropped fields of a state", "taskhub", string(in.ref.Hub), "entity", string(in.ref.ID), "reason", d.reason)
+	ew.logger.Warn("an older release of your code dropped fields of a state", "taskhub", string(in.ref.Hub), "entity", string(in.ref.ID), "reason", d.reason)
 	return partition.NoteDropped(&ew.state, in.addr, d.reason, ew.now)
 }
 

@@ -83,7 +83,7 @@ func (r *Router) note(d local.Drop) {
 	d.First = time.Now()
 	isNew, changed := r.drops.add(d)
 	if isNew {
-		r.cfg.Log.Warn("a call went to code that drops a part of its input", "taskhub", string(d.Hub), d.Kind.String(), d.Name,
+		r.cfg.Log.Warn("a call went to a release of your code that drops a part of its input", "taskhub", string(d.Hub), d.Kind.String(), d.Name,
 			"field", d.Field, "release", d.Release, "instance", string(d.Example), "certain", !d.Unsure)
 	}
 	if changed {

@@ -77,7 +77,7 @@ func (r *Router) Run() {
 			err = r.cfg.Store(b)
 		}
 		if err != nil {
-			r.cfg.Log.Warn("could not store which releases the node knows", "error", err)
+			r.cfg.Log.Warn("could not store which releases of your code the node knows", "error", err)
 			continue
 		}
 		saved = b

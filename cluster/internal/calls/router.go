@@ -68,7 +68,7 @@ func New(cfg Config) *Router {
 	r := &Router{cfg: cfg, stopTimer: func() bool { return false }, unseen: code{left: time.Now()}, unsaved: make(chan struct{}, 1)}
 	r.index.Store(&index{})
 	if err := r.load(); err != nil {
-		cfg.Log.Warn("could not read which releases the node has known", "error", err)
+		cfg.Log.Warn("could not read which releases of your code the node has known", "error", err)
 	}
 	return r
 }

@@ -145,7 +145,7 @@ func (u *Upgrades) raise(ctx context.Context, level int) error {
 	if l.FormatLevel < level {
 		return errors.New("a node joined the cluster meanwhile; try again")
 	}
-	u.log.Info("raised the format level of the cluster; no node can go back to an older release", "level", level)
+	u.log.Info("raised the format level of the cluster; no node can go back to an older release of Reprise", "level", level)
 	// Gossip may be slower than the caller's next request, so all nodes that answer learn the level now.
 	raised := route.MustJSON(levelRequest{Cluster: l.Cluster, FormatLevel: level, Raised: true})
 	return route.InParallel(len(promised), func(i int) error {

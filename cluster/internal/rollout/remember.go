@@ -71,7 +71,7 @@ func OpenIndex(cfg IndexConfig) *Index {
 		cfg.Log.Warn("could not read which names Go workers bind", "error", err)
 	}
 	if err := x.load(ReleasesFile, x.Releases.merge); err != nil {
-		cfg.Log.Warn("could not read the order of releases", "error", err)
+		cfg.Log.Warn("could not read the order of the releases of your code", "error", err)
 	}
 	return x
 }
@@ -193,7 +193,7 @@ func (x *Index) Run(ctx context.Context) {
 			x.free(isOld)
 		}
 		if err := x.Releases.save(x.cfg.Replace); err != nil {
-			x.cfg.Log.Warn("could not store the order of releases", "error", err)
+			x.cfg.Log.Warn("could not store the order of the releases of your code", "error", err)
 		}
 		b, err := x.encode()
 		if err == nil {
