@@ -20,14 +20,15 @@ import (
 type fieldCheck struct {
 	codec    Codec
 	declared *fields.Declared
-	what     string // names the value in errors
+	what     string   // names the value in errors
+	only     []string // the paths of the fields that count; nil: all do
 }
 
 func newFieldCheck(r *Registry, t reflect.Type, what string) *fieldCheck {
 	if !r.recommended || t == reflect.TypeFor[Outcome]() || !fields.In(t) { // leaders write an Outcome
 		return nil
 	}
-	return &fieldCheck{r.codec, fields.Declare(t, isCustom(r.codec)), what}
+	return &fieldCheck{codec: r.codec, declared: fields.Declare(t, isCustom(r.codec)), what: what}
 }
 
 // ruleFor says how the input of a call is checked, if at all. For an orchestrator, the edition of the run decides.
@@ -46,6 +47,9 @@ func (c *fieldCheck) loss(stored history.Payload, value any, rule fields.Rule) (
 		return false, nil
 	}
 	trip, err := roundTrip(c.codec, c.what, stored, value)
+	if c.only != nil {
+		trip = trip.Only(c.only)
+	}
 	field, lost := trip.Loss(rule, c.declared)
 	if !lost {
 		return false, err

@@ -121,6 +121,7 @@ func (f *future) decode(into any) error {
 	value := "output of "
 	if f.data {
 		value = "data of "
+		f.o.parkAtLoss(f.what, f.result, reflect.TypeOf(into).Elem())
 	}
 	return decodePayload(f.o.codec, value+f.what, f.result, into)
 }

@@ -25,9 +25,10 @@ type event struct {
 	needsData bool
 }
 
-// NewEvent declares an event.
+// NewEvent declares an event. Do that in a variable of a package, so that other releases learn of its fields. From
+// edition 2 on, a run waits instead of dropping one of them.
 func NewEvent[T any](name string) Event[T] {
-	return Event[T]{event{name: name, what: fmt.Sprintf("event %q", name)}}
+	return Event[T]{event{name: name, what: declareMessage("event", name, reflect.TypeFor[T]())}}
 }
 
 // SkipInvalid returns the event for waits that skip data that cannot be decoded as a T. Such a wait
@@ -231,8 +232,11 @@ type update struct {
 	skip bool
 }
 
-// NewUpdate declares an update.
-func NewUpdate[In, Out any](name string) Update[In, Out] { return Update[In, Out]{update{name: name}} }
+// NewUpdate declares an update. From edition 2 on, a run refuses one of which it would drop a field; see [NewEvent].
+func NewUpdate[In, Out any](name string) Update[In, Out] {
+	declareMessage("update", name, reflect.TypeFor[In]())
+	return Update[In, Out]{update{name: name}}
+}
 
 // SkipInvalid returns the update for waits of [Update.Receive] that skip an input that cannot be
 // decoded; see [Event.SkipInvalid]. The caller of such an update gets a *[PayloadError] in any case.
@@ -260,6 +264,7 @@ func (u update) what() string {
 // for their name. So call one of them before the orchestrator waits for the first time.
 func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 	o.checkUpdates(u.plain.name, payloadHandler(o.codec, u.plain.what(), func(in In) (None, error) { return None{}, check(in) }))
+	u.plain.refuseLoss(o, reflect.TypeFor[In]())
 }
 
 // Handle sets the function that handles each update. Its result is the reply:
@@ -275,7 +280,16 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 //
 // From edition 2 on, the handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	o.handleUpdates(u.plain.name, u.plain.what(), payloadHandler(o.codec, u.plain.what(), fn))
+	u.plain.handle(o, reflect.TypeFor[In](), payloadHandler(o.codec, u.plain.what(), fn))
+}
+
+func (u update) handle(o *Orchestration, inType reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
+	what := u.what()
+	o.handleUpdates(u.name, what, func(input history.Payload) (history.Payload, *history.Failure) {
+		o.parkAtLoss(what, input, inType)
+		return fn(input)
+	})
+	u.refuseLoss(o, inType)
 }
 
 // Receive returns a future of the next update. Updates are buffered until they are
@@ -291,6 +305,7 @@ func (u update) receive(o *Orchestration, inType reflect.Type) *future {
 		return f
 	}
 	o.h.AcceptUpdates(u.name)
+	u.refuseLoss(o, inType)
 	f.expect(u.name, func() {
 		f.arrival = o.h.ReceiveUpdate(u.name, func(p *engine.Promise) {
 			f.value = p.Update()
@@ -327,6 +342,7 @@ func (a Asked[In, Out]) Reply(out Out, err error) {
 
 // fromUpdate implements received.
 func (Asked[In, Out]) fromUpdate(f *future) (any, error) {
+	f.o.parkAtLoss(f.what, f.result, reflect.TypeFor[In]())
 	in, err := DecodePayload[In](f.o.codec, "input of "+f.what, f.result)
 	a := Asked[In, Out]{In: in, o: f.o, what: f.what, update: f.value}
 	if err != nil {

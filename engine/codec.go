@@ -11,6 +11,10 @@ import (
 // CodecLog returns the errors of the codec. It is only for package reprise.
 func (h *Handle) CodecLog() *codecs.Log { return &h.x.codec }
 
+// SetNewFields says which fields of messages the code must not drop from now on, also in a replay. It is only for
+// the hosts of Reprise.
+func (x *Execution) SetNewFields(n *codecs.NewFields) { x.codec.NewFields = n }
+
 // StopIfCodecFailed does not return if the episode must wait for the codec, and the caller [Handle.MayDecide].
 func (h *Handle) StopIfCodecFailed() {
 	if err := h.x.codec.Failed(); err != nil && h.MayDecide() {

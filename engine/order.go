@@ -63,11 +63,11 @@ func (h *Handle) Take(p *Promise) bool {
 func (h *Handle) checkAgain(u *Update) bool {
 	x, marker := h.x, patches.RefusedUpdate+strconv.Itoa(u.number+1)
 	var refusal *history.Failure
-	switch check := x.updateQueue(u.Name).check; {
+	switch q := x.updateQueue(u.Name); {
 	case x.nextIsPatch(marker):
 		refusal = &history.Failure{} // replay does not compare it
-	case !x.replay.active && check != nil && u.waited:
-		refusal = x.checkUpdate(check, u.UpdateRequested)
+	case !x.replay.active && u.waited:
+		refusal = x.runChecks(q, u.UpdateRequested)
 	}
 	if refusal != nil {
 		h.decide(&history.PatchApplied{Patch: marker})

@@ -33,6 +33,8 @@ type updates struct {
 	arrivals arrivals
 	open     []*Update // received and not replied to
 	names    []string  // the names that the code accepts, sorted
+	// screens are those of [Handle.ScreenUpdates], by name.
+	screens map[string]ReadOnlyHandler
 	// refused has the updates that were refused in this episode.
 	refused []history.UnrecordedUpdate
 	// See [Handle.StopHandlers] and [Handle.PauseHandlers].
@@ -83,6 +85,14 @@ func (h *Handle) CheckUpdates(name string, check ReadOnlyHandler) {
 		h.x.updateQueue(name).check = check
 		h.x.updates.setClosed(name, false)
 	}
+}
+
+// ScreenUpdates sets a check that runs before that of [Handle.CheckUpdates], while [Execution.SetNewFields] names any.
+func (h *Handle) ScreenUpdates(name string, screen ReadOnlyHandler) {
+	if h.x.updates.screens == nil {
+		h.x.updates.screens = make(map[string]ReadOnlyHandler)
+	}
+	h.x.updates.screens[name] = screen
 }
 
 // HandleUpdates calls handle for each update of a name, including those that wait already.
@@ -149,17 +159,26 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 			x.refuse(handlerHasEnded(b.Name))
 			return
 		}
-		if q.check != nil {
-			if failure := x.checkUpdate(q.check, b); failure != nil {
-				x.refuse(failure)
-				return
-			}
+		if failure := x.runChecks(q, b); failure != nil {
+			x.refuse(failure)
+			return
 		}
 	}
 	q := x.updateQueue(b.Name)
 	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, waited: q.handle == nil || !x.updates.handles()}
 	x.updates.arrivals.total++
 	x.deliver(q, u)
+}
+
+// runChecks returns why the checks of a queue refuse an update, or nil.
+func (x *Execution) runChecks(q *queue, u *history.UpdateRequested) (refusal *history.Failure) {
+	if screen := x.updates.screens[u.Name]; screen != nil && x.codec.NewFields != nil {
+		refusal = x.checkUpdate(screen, u)
+	}
+	if q.check != nil && refusal == nil {
+		refusal = x.checkUpdate(q.check, u)
+	}
+	return refusal
 }
 
 // checkUpdate returns why a check refuses an update, or nil. The check gets a goroutine of its own,

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
@@ -50,6 +51,8 @@ type cluster struct {
 	Dev bool
 	// Route says which releases may run a step; nil: all.
 	Route func(rollout.Run) *rollout.Route
+	// NewFields returns the fields of messages that a release must not drop in a run, or nil.
+	NewFields func(run rollout.Run, release uint64) *codecs.NewFields
 	// TookChild is called when a release other than the caller's has run a child for the first time. It may be nil.
 	TookChild func(run rollout.Run, release uint64, input history.Payload)
 	// KeptBytes is the memory for knowing where executions are. 0: a default.
@@ -88,6 +91,7 @@ func New(self peer.NodeID, code Code, r *rpc.Endpoint, orchestrations, entities 
 	e := &Executor{self: self, code: code, rpc: r, orchestrations: orchestrations, entities: entities, host: steps.NewHost(code, code)}
 	e.Cluster.ReleaseOf = func(*history.Worker, peer.NodeID) uint64 { return 0 }
 	e.Cluster.Route = func(rollout.Run) *rollout.Route { return nil }
+	e.Cluster.NewFields = func(rollout.Run, uint64) *codecs.NewFields { return nil }
 	e.Cluster.Nearness = func(peer.NodeID) nearby.Nearness { return nearby.Far }
 	e.hosts = newHosts(&e.Cluster)
 	return e

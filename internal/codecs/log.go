@@ -17,6 +17,9 @@ import (
 //
 // It belongs to one execution, and is safe for concurrent use. The zero value is ready.
 type Log struct {
+	// NewFields is set between episodes. It may be nil.
+	NewFields *NewFields
+
 	failed atomic.Pointer[Error]
 	strict atomic.Bool // the history says that each error has a note
 

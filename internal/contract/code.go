@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -89,6 +90,8 @@ type EpisodeRequest struct {
 	TooLarge string
 	// Overrun is the failure with which the run must end, because it has exceeded a limit. It needs edition 2.
 	Overrun *history.Failure
+	// NewFields depends on the release of the host. It may be nil.
+	NewFields *codecs.NewFields
 	// LetFail is set if an operator wants the failure that has parked the instance.
 	LetFail bool
 	// Untried is set if the episode ends a pause, and its local attempt certainly has not begun anywhere. Whoever asks

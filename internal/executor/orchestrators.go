@@ -229,6 +229,7 @@ func (e *Orchestrators) run(ctx context.Context, t *turn, kept *keptExecution, r
 	kept.code.LetFail(req.LetFail)
 	kept.code.RefuseStart(req.TooLarge)
 	kept.code.GateLocals(req.Guarded)
+	kept.code.SetNewFields(req.NewFields)
 	kept.code.SetOverrun(req.Overrun)
 	kept.code.SetLocalRunner(e.locals(ctx, t, kept, req))
 	if reserve := req.Reserve; reserve != nil {

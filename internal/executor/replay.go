@@ -14,6 +14,7 @@ func (e *Orchestrators) replay(ctx context.Context, kept *keptExecution, req *co
 	if req.Episodes == 0 {
 		return nil
 	}
+	kept.code.SetNewFields(req.NewFields)
 	var err error
 	if req.Pages != nil {
 		err = e.replayPages(ctx, kept, req)

@@ -9,5 +9,7 @@
 // "?" for any value, and "?" with a hash for a type of which only its layout is known. Nodes store descriptions and
 // compare their bytes, so that of a type must never change.
 //
+// Of an event or an update, [RoundTrip.Only] the fields count that another release has in its [Catalog].
+//
 // [HiddenIn] and [Mirror] are for fields that a codec would lose in any release.
 package fields

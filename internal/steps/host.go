@@ -102,7 +102,7 @@ func (h *Host) begin(ctx context.Context, r *Request) (_ contract.EpisodeRequest
 	h.noteEpoch(r.Key)
 	past, mark := &receiver{ctx: ctx, inline: r.Past}, h.marks.Add(1)
 	req := contract.EpisodeRequest{
-		Key: r.Key, Name: r.Name, Version: r.Version, Episodes: r.Episodes, History: past.whole, Pages: past.pages,
+		Key: r.Key, Name: r.Name, Version: r.Version, Episodes: r.Episodes, History: past.whole, Pages: past.pages, NewFields: r.NewFields,
 		Marks: contract.Marks{Expected: uint64(r.Mark), Next: mark}, LetFail: r.LetFail, Untried: r.Untried, NeedsVersion: r.NeedsVersion,
 	}
 	if r.Mark == 0 {

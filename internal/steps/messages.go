@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/quickpack"
 )
@@ -52,6 +53,8 @@ type Request struct {
 	LetFail      bool `msgpack:",omitempty"`
 	Untried      bool `msgpack:",omitempty"`
 	NeedsVersion bool `msgpack:",omitempty"`
+
+	NewFields *codecs.NewFields `msgpack:",omitempty"`
 
 	Arrived  []byte `msgpack:",omitempty"`
 	Fence    history.Fence

@@ -1,0 +1,132 @@
+package fields
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// A message may come from outside, with fields that no code wants. So only those count that some release declares.
+// A path names such a field, as in ".lines.price". It skips lists, and has "*" for the keys of a map.
+
+// maxNameBytes bounds the names in a [Catalog]. Code may make up a name for each run.
+const maxNameBytes = 64 << 10
+
+// Catalog has the types with which a program declares its messages. It is safe for concurrent use. The zero value is ready.
+type Catalog struct {
+	mu    sync.Mutex // guards the fields below
+	types map[string][]reflect.Type
+	bytes int
+}
+
+// Add notes a declaration. One message may have several.
+func (c *Catalog) Add(message string, t reflect.Type) {
+	if !In(t) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bytes+len(message) > maxNameBytes || slices.Contains(c.types[message], t) {
+		return
+	}
+	if c.types == nil {
+		c.types = make(map[string][]reflect.Type)
+	}
+	c.types[message] = append(c.types[message], t)
+	c.bytes += len(message)
+}
+
+// Describe returns the paths of each message, separated by spaces. The result is [Bounded].
+func (c *Catalog) Describe() map[string]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := make(map[string]string)
+	for message, types := range c.types {
+		paths := make(map[string]bool)
+		for _, t := range types {
+			addPaths(paths, "", Read(Describe(t, true)).json)
+		}
+		if delete(paths, ""); len(paths) > 0 {
+			all[message] = strings.Join(slices.Sorted(maps.Keys(paths)), " ")
+		}
+	}
+	return Bounded(all)
+}
+
+func addPaths(paths map[string]bool, path string, sample any) {
+	if items, isList := sample.([]any); isList {
+		addPaths(paths, path, items[0])
+		return
+	}
+	parts := fieldsOf(sample)
+	if len(parts) == 0 {
+		paths[path] = true
+	}
+	for name, part := range parts {
+		addPaths(paths, path+segment(name), part)
+	}
+}
+
+var punctuation = strings.NewReplacer("_", "", ".", "", " ", "")
+
+// segment is the same for the spellings that codecs give a name.
+func segment(name string) string { return "." + punctuation.Replace(strings.ToLower(name)) }
+
+// AddNew adds the paths of another release that the own one lacks. Both are from [Catalog.Describe].
+func AddNew(paths map[string][]string, other, own map[string]string) {
+	for message, described := range other {
+		known := append(strings.Fields(own[message]), paths[message]...)
+		for path := range strings.FieldsSeq(described) {
+			if !slices.Contains(known, path) {
+				paths[message] = append(paths[message], path)
+			}
+		}
+	}
+}
+
+// Only returns the trip of a payload that has nothing but the fields with these paths.
+func (t RoundTrip) Only(paths []string) RoundTrip {
+	t.Before = only(t.Before, paths)
+	return t
+}
+
+// only returns nil if a value has nothing at the paths.
+func only(v any, paths []string) any {
+	if slices.Contains(paths, "") {
+		return v
+	}
+	if items, isList := v.([]any); isList {
+		kept := make([]any, len(items))
+		for i, item := range items {
+			kept[i] = only(item, paths)
+		}
+		if !slices.ContainsFunc(kept, func(item any) bool { return item != nil }) {
+			return nil
+		}
+		return kept
+	}
+	kept := make(map[string]any)
+	for name, value := range fieldsOf(v) {
+		if rest := append(below(paths, segment(name)), below(paths, ".*")...); len(rest) > 0 {
+			if part := only(value, rest); part != nil {
+				kept[name] = part
+			}
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return kept
+}
+
+// below returns the rest of each path that begins with a segment.
+func below(paths []string, first string) (rests []string) {
+	for _, path := range paths {
+		if rest, ok := strings.CutPrefix(path, first); ok && (rest == "" || rest[0] == '.') {
+			rests = append(rests, rest)
+		}
+	}
+	return rests
+}

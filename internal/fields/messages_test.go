@@ -1,0 +1,63 @@
+package fields
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+)
+
+func TestOnlyDeclaredFieldsOfAMessageCount(t *testing.T) {
+	type line struct{ Price int }
+	type taxedLine struct{ Price, Tax int }
+	type older struct {
+		Lines  []line
+		ByShop map[string]line
+	}
+	type newer struct {
+		Lines  []taxedLine
+		ByShop map[string]taxedLine
+		Coupon *struct{ Code string } `json:"the_coupon"`
+		Tags   map[string]struct{}
+	}
+	var own, other Catalog
+	own.Add("paid", reflect.TypeFor[older]())
+	other.Add("paid", reflect.TypeFor[newer]())
+	other.Add("paid", reflect.TypeFor[struct{ Note any }]())
+	paths := map[string][]string{}
+	AddNew(paths, other.Describe(), own.Describe())
+
+	for payload, want := range map[string]string{
+		`{"Lines":[{"Price":1},{"Agent":1,"tax":2}]}`: "tax",
+		`{"ByShop":{"a.b":{"Tax":2}}}`:                "Tax",
+		`{"Agent":1,"the_coupon":{"Code":"x"}}`:       "the_coupon",
+		`{"Tags":{"new":{}}}`:                         "Tags",
+		`{"Note":{"any":1}}`:                          "Note",
+		`{"Lines":[{"Price":1,"Tax":0,"Agent":1}]}`:   "",
+		`{"Tax":2,"Code":"x","Not":1}`:                "",
+		`{"the_coupon":{"Agent":1}}`:                  "",
+		`null`:                                        "",
+	} {
+		var value older
+		decodeErr := json.Unmarshal([]byte(payload), &value)
+		again, err := json.Marshal(value)
+		if err := errors.Join(decodeErr, err); err != nil {
+			t.Fatal(err)
+		}
+		trip := RoundTrip{Before: Read(payload).json, After: Read(again).json}
+		if got, _ := trip.Only(paths["paid"]).Loss(NonEmpty, Declare(reflect.TypeFor[older](), false)); got != want {
+			t.Errorf("%s loses %q, want %q", payload, got, want)
+		}
+	}
+}
+
+func TestACatalogIsBounded(t *testing.T) {
+	var c Catalog
+	for i := range maxNameBytes {
+		c.Add(fmt.Sprintf("%08d", i), reflect.TypeFor[struct{ A int }]())
+	}
+	if len(c.types) != maxNameBytes/8 {
+		t.Errorf("it has %d names", len(c.types))
+	}
+}
