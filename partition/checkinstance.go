@@ -69,6 +69,11 @@ func (in *foundRows) checkCounts(inbox []*InboxMessage) {
 	for _, c := range in.children {
 		ending[c.Instance] = ending[c.Instance] || c.Ending
 	}
+	for _, c := range in.former {
+		if ending[c.Instance] = true; !rec.EndingChildren {
+			in.bad("has the former child %s, the record says that none is ending", c.Instance)
+		}
+	}
 	for id, c := range in.children {
 		if c.HeldIn == 0 {
 			continue

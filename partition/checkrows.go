@@ -19,6 +19,7 @@ type foundRows struct {
 	progress   map[int32]history.Payload
 	timersOf   map[int32]time.Time
 	children   map[int32]Child
+	former     map[int32]Child
 	calls      map[int32]Call
 	sections   map[int32]*Section
 	timers     map[Timer]bool
@@ -54,7 +55,7 @@ func (c *checker) instance(a Address) *foundRows {
 		in = &foundRows{
 			addr: a, activities: map[int32]*Activity{}, progress: map[int32]history.Payload{}, timersOf: map[int32]time.Time{},
 			children: map[int32]Child{}, calls: map[int32]Call{}, sections: map[int32]*Section{}, timers: map[Timer]bool{},
-			histories: map[history.ExecutionID]int{}, signals: map[int32]bool{}, states: map[uint64]stateRow{},
+			histories: map[history.ExecutionID]int{}, signals: map[int32]bool{}, states: map[uint64]stateRow{}, former: map[int32]Child{},
 		}
 		c.instances[rows.Path(a)] = in
 	}
@@ -76,6 +77,7 @@ func (c *checker) readTables(r Reader) error {
 		{TableProgress, rowsOf(c, decodeProgress, func(in *foundRows) map[int32]history.Payload { return in.progress })},
 		{TableTimersOf, rowsOf(c, decodeDue, func(in *foundRows) map[int32]time.Time { return in.timersOf })},
 		{TableChildren, rowsOf(c, decodeChild, func(in *foundRows) map[int32]Child { return in.children })},
+		{TableFormer, rowsOf(c, decodeChild, func(in *foundRows) map[int32]Child { return in.former })},
 		{TableCalls, rowsOf(c, decodeCall, func(in *foundRows) map[int32]Call { return in.calls })},
 		{TableSections, rowsOf(c, decodeSection, func(in *foundRows) map[int32]*Section { return in.sections })},
 		{TableSignals, c.readSignal},

@@ -57,6 +57,10 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 		started.ScheduledStart, status = r.ScheduledStart, history.Pending
 	}
 	notePendingStrays(a, r, t)
+	hasFormer, err := keepFormerChildren(s, a, r, t)
+	if err != nil {
+		return err
+	}
 	waiting, err := keepWaiting(s, a, r, t.Waiting, fx)
 	if err != nil {
 		return err
@@ -86,6 +90,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated = r.repeated
+	next.EndingChildren = hasFormer
 	next.FollowsUnclear = r.FollowsUnclear
 	next.Restarts, next.checks = r.Restarts, r.checksForNext()
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it

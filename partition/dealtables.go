@@ -26,7 +26,7 @@ type dealing struct {
 func dealingOf(t Table) dealing {
 	switch t {
 	case TableHistory, TableInbox, TableActivities, TableProgress, TableKept, TableTimersOf, TableCustomStatus,
-		TableChildren, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
+		TableChildren, TableFormer, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
 		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, // under the slot of the queue's name
 		TableLimiters, TableLimiterKeys, TablePurged:

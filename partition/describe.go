@@ -227,7 +227,7 @@ func describeInstanceRow(t Table, key, value []byte) (string, error) {
 		return describeEvents(text, append(make([]byte, 4, 10), rest...), value)
 	case TableEntityStates:
 		return describeState(text, rest, value)
-	case TableActivities, TableTimersOf, TableChildren, TableProgress, TableCalls, TableSections:
+	case TableActivities, TableTimersOf, TableChildren, TableFormer, TableProgress, TableCalls, TableSections:
 		if len(rest) != 4 {
 			return "", fmt.Errorf("key has %d bytes behind the instance", len(rest))
 		}
@@ -270,7 +270,7 @@ func describeValue(t Table, value []byte) (string, error) {
 	case TableTimersOf:
 		due, err := decodeDue(value)
 		return rows.ClockText(due), err
-	case TableChildren:
+	case TableChildren, TableFormer:
 		c, err := decodeChild(value)
 		l := line{}
 		l.add("%s %s %s", c.Name, c.Instance, c.Execution)

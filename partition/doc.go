@@ -24,6 +24,7 @@
 //	progress    what attempts of pending activities have saved
 //	timers-of   armed timers by instance
 //	children    sub-orchestrations whose end is awaited
+//	former      those that were asked to end before a continue-as-new, and have not ended
 //	custom      custom status
 //	calls       operations of entities whose outcome is awaited
 //	locks       critical sections that were not left

@@ -130,6 +130,7 @@ func stored() map[string][2][]byte {
 		"state":       {rows.PieceKey(stateKey(anEntity, 2), 1), rows.PieceValue(3, []byte("data"))},
 		"signal":      {rows.PieceKey(signalKey(anEntity, 3), 0), rows.PieceValue(1, history.EncodeEvents([]history.Event{event(&history.EntityOperationSignaled{Operation: "add"})}))},
 		"child":       {childKey(anAddress, 5), Child{Instance: "kid", Execution: "00ff", Name: "shop.kid"}.Encode()},
+		"former":      {formerChildKey(anAddress, 0), Child{Instance: "kid", Execution: "00ff", Name: "shop.kid", Ending: true}.Encode()},
 		"held-child":  {childKey(anAddress, 6), Child{Instance: "kid", Execution: "01ff", Name: "shop.kid", HeldIn: 4}.Encode()},
 		"outbox":      {rows.PieceKey(outboxKey(7, 9, 258), 0), rows.PieceValue(1, message.Encode())},
 		"out-lane":    {laneKey(7, outward, 9), outLane},

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
@@ -22,12 +23,13 @@ func (fx *Effects) endingChildren(s Store, a Address, r *Record) (map[history.In
 		return fx.ending, nil
 	}
 	fx.ending = make(map[history.InstanceID]bool)
-	err := ReadChildren(s, a, func(_ int32, c Child) bool {
+	add := func(_ int32, c Child) bool {
 		if c.Ending {
 			fx.ending[c.Instance] = true
 		}
 		return true
-	})
+	}
+	err := errors.Join(ReadChildren(s, a, add), readFormerChildren(s, a, add))
 	r.EndingChildren = len(fx.ending) > 0
 	return fx.ending, err
 }

@@ -29,6 +29,7 @@ const (
 	TableCustomStatus  = rows.TableCustomStatus
 	TableEntities      = rows.TableEntities
 	TableChildren      = rows.TableChildren
+	TableFormer        = rows.TableFormer
 	TableEntityStates  = rows.TableEntityStates
 	TableCalls         = rows.TableCalls
 	TableSections      = rows.TableSections

@@ -41,6 +41,8 @@ type Turn struct {
 	Caller uint64
 	// KeepExecutions is that of the task hub, if the episode continues as new. It needs format level 6.
 	KeepExecutions int
+	// KeepFormerChildren is set from [history.EditionLevel] on, if the episode continues as new.
+	KeepFormerChildren bool
 
 	choices *history.Guard // set if an operator has decided since the last turn
 }
@@ -360,6 +362,9 @@ func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 		return err
 	}
 	if err := keepForRewind(s, a, r, t, fx); err != nil {
+		return err
+	}
+	if err := forgetFormerChildren(s, a, r); err != nil {
 		return err
 	}
 	if err := abandonChildren(s, a, r, recursiveTermination(t.Messages), fx); err != nil {

@@ -170,7 +170,18 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 			return dl.instances.post(in, m)
 		}
 	}
-	dl.discard(m)
+	starts, former, err := partition.EndFormerChild(&dl.state, in.addr, in.record, sent.FromExecution, dl.now)
+	if err != nil {
+		return err
+	}
+	if !former {
+		dl.discard(m)
+		return nil
+	}
+	if err := dl.lanes.send(starts); err != nil {
+		return err
+	}
+	dl.discardRecorded(m)
 	return nil
 }
 

@@ -68,8 +68,11 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if ep.cfg.atLevel(history.EffectsLevel) {
 		t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
 		t.Strays, t.Caller = ep.strayTurns(in, t), ep.activities.callerIn(in, &t.Episode)
-		if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew && ep.cfg.Hub != nil {
-			t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions
+		if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
+			t.KeepFormerChildren = ep.cfg.atLevel(history.EditionLevel)
+			if ep.cfg.Hub != nil {
+				t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions
+			}
 		}
 	}
 	if t.ByServer {
