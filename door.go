@@ -21,6 +21,7 @@ func init() {
 	door.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
 	door.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }
 	door.Observe = func(r any, began func(door.Step, history.Payload)) { r.(*Registry).observe(began) }
+	door.ObserveRetries = func(r any, retried door.Retried) { r.(*Registry).retried = retried }
 	door.StepOf = func(d any) door.Step { return d.(descriptor).untyped().fakedStep() }
 }
 

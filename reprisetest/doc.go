@@ -47,5 +47,7 @@
 //     bound, the test fails, and calls of the client return an error.
 //   - Endless waits. If a call takes longer than [Patience], the test fails and says what
 //     the instance waits for.
+//   - Endless panics. If a call waits for a step that keeps panicking under RetryForever, the
+//     test fails with the stack, after at most 1,000 attempts.
 //   - Code that does not survive a crash. [Node.Crash] is like kill -9 and a restart.
 package reprisetest

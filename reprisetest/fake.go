@@ -28,14 +28,15 @@ func Fake[F any](d reprise.Descriptor[F], fn F) Option {
 // fake replaces a function in a copy of a registry.
 type fake func(*reprise.Registry)
 
-// faked returns a copy of the registry that has the fakes, and records its steps.
+// faked returns a copy of the registry that has the fakes, and records its steps and panics.
 func (n *Node) faked(registry *reprise.Registry) *reprise.Registry {
 	r := door.CopyRegistry(registry).(*reprise.Registry)
 	for _, replace := range n.options.fakes {
 		replace(r)
 	}
 	door.Observe(r, n.steps.add)
-	return r
+	door.ObserveRetries(r, n.panics.retried)
+	return r.WrapActivities(n.panics.around)
 }
 
 // Steps returns the names of the functions that have begun so far, real or fake, in that order: each run of an

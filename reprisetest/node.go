@@ -49,6 +49,7 @@ type Node struct {
 	network  *peer.Memory
 	client   *client.Client
 	watchdog watchdog
+	panics   panics
 	steps    steps
 	injector *injector // nil outside of [Explore]
 	// up holds a token while the node runs, and is closed when it has stopped. A crash takes
@@ -124,7 +125,7 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 		n.hosts = append(n.hosts, &host{name: fmt.Sprintf("n%d", i+1), address: addresses[i], disk: vfs.NewCrashableMem()})
 	}
 	n.registry = n.faked(registry).WrapActivities(n.withClient)
-	n.watchdog.n = n
+	n.watchdog.n, n.panics.n = n, n
 	n.log = slog.New(&handler{n: n})
 	dial := []client.Option{client.WithDialOptions(
 		grpc.WithContextDialer(n.dial),

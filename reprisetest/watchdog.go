@@ -25,8 +25,15 @@ type watchdog struct {
 	mu    sync.Mutex // guards the fields below
 	over  bool       // the test has ended
 	first error
-	calls map[int]context.CancelCauseFunc // of calls under way
-	next  int                             // key of the next call
+	calls map[int]openCall
+	next  int // key of the next call
+}
+
+// openCall is a call under way.
+type openCall struct {
+	cancel context.CancelCauseFunc
+	began  time.Time
+	awaits history.InstanceID // empty if the call has a deadline of its own
 }
 
 // fail fails the test, and with it the calls under way and all later ones.
@@ -40,8 +47,8 @@ func (w *watchdog) fail(err error) {
 	if w.first == nil {
 		w.first = err
 	}
-	for _, cancel := range w.calls {
-		cancel(err)
+	for _, call := range w.calls {
+		call.cancel(err)
 	}
 }
 
@@ -62,7 +69,7 @@ func (w *watchdog) end() {
 }
 
 // begin returns the context of a call; it ends with the first fault.
-func (w *watchdog) begin(ctx context.Context) (context.Context, func()) {
+func (w *watchdog) begin(ctx context.Context, instance history.InstanceID) (context.Context, func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -70,17 +77,32 @@ func (w *watchdog) begin(ctx context.Context) (context.Context, func()) {
 		cancel(w.first)
 	}
 	if w.calls == nil {
-		w.calls = map[int]context.CancelCauseFunc{}
+		w.calls = map[int]openCall{}
+	}
+	if _, limited := ctx.Deadline(); limited {
+		instance = ""
 	}
 	id := w.next
 	w.next++
-	w.calls[id] = cancel
+	w.calls[id] = openCall{cancel, time.Now(), instance}
 	return ctx, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.calls, id)
 		cancel(nil)
 	}
+}
+
+// awaits reports whether a call without a deadline waits for the instance. One that has just begun may only read it.
+func (w *watchdog) awaits(id history.InstanceID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, call := range w.calls {
+		if call.awaits == id && time.Since(call.began) > time.Second {
+			return true
+		}
+	}
+	return false
 }
 
 // own marks the context of the calls that this package makes itself. They are not watched.
@@ -95,7 +117,7 @@ func (w *watchdog) around(next client.Handler) client.Handler {
 		if ctx.Value(own{}) != nil {
 			return next(ctx, call)
 		}
-		during, end := w.begin(ctx)
+		during, end := w.begin(ctx, call.Instance)
 		defer end()
 		during, cancel := context.WithTimeoutCause(during, w.n.options.patience, errPatience)
 		defer cancel()
@@ -108,7 +130,7 @@ func (w *watchdog) around(next client.Handler) client.Handler {
 		}
 		cause := context.Cause(during)
 		if errors.Is(cause, errPatience) {
-			cause = fmt.Errorf("%s %q has not been answered for %v; %s", call.Operation, call.Instance, w.n.options.patience, w.waits(ctx, call.Instance))
+			cause = fmt.Errorf("%s %q has not been answered for %v; %s", call.Operation, call.Instance, w.n.options.patience, w.waits(ctx, call.Instance)+w.n.panics.hint())
 			w.n.t.Errorf("reprisetest: %v", cause)
 		}
 		if errors.Is(err, cause) {

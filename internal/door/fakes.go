@@ -8,6 +8,10 @@ type Step struct {
 	Name string
 }
 
+// Retried is told of a failed attempt that an orchestrator itself repeats by a policy: one of a local activity, an
+// operation or a child.
+type Retried func(id history.InstanceID, policy *history.RetryPolicy, attempt int, err error)
+
 // With these functions, package reprisetest changes a copy of a registry.
 // Each registry is a *reprise.Registry, and each descriptor a reprise.Descriptor.
 var (
@@ -17,6 +21,8 @@ var (
 	Replace func(registry, descriptor any, bind func())
 	// Observe makes a copy call began whenever one of its functions begins, except on replay.
 	Observe func(registry any, began func(Step, history.Payload))
+	// ObserveRetries makes a copy call retried, except on replay.
+	ObserveRetries func(registry any, retried Retried)
 	// StepOf returns the step of a descriptor.
 	StepOf func(descriptor any) Step
 )
