@@ -50,6 +50,10 @@ type Instance struct {
 	Untaken []history.Untaken
 	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
 	ToCheck []history.StepToCheck
+	// Release names the release of your code that ran the orchestrator last; empty if it has no name. OtherReleases have
+	// run its activities, its children or earlier turns: the last 16, oldest first.
+	Release       string
+	OtherReleases []string
 	// Parked is why the instance cannot continue until something changes, such as the code
 	// on the nodes. It is empty if the instance can continue.
 	Parked string
@@ -96,6 +100,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	in.HistoryEvents, in.Waiting, in.Parked = m.GetHistoryEvents(), m.GetWaiting(), m.GetParked()
 	in.Causes, in.Untaken = wire.Causes(m.GetCauses()), wire.Untaken(m.GetUntaken())
 	in.ToCheck = wire.StepsToCheck(m.GetToCheck())
+	in.Release, in.OtherReleases = m.GetRelease(), m.GetOtherReleases()
 	in.OnWorker, in.Workers = m.GetOnWorker(), m.GetWorkers()
 	for _, e := range m.GetEarlier() {
 		in.Earlier = append(in.Earlier, history.EarlierExecution{

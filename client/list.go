@@ -155,6 +155,9 @@ func (c *Client) checkFilter(ctx context.Context, f Filter) error {
 	case f.TopLevel:
 		level, what = topLevelFormat, "a filter for top-level orchestrations"
 	}
+	if f.Release != "" {
+		level, what = history.EditionLevel, "a filter by release"
+	}
 	return c.needsLevel(ctx, level, what)
 }
 

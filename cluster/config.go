@@ -133,6 +133,7 @@ type Config struct {
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
 	// others could not continue. Empty: a hash of the executable file.
+	// Runs and attempts show a name that you give as their release.
 	Program string
 	// Preflight makes a node with a new program replay the open instances of each orchestrator, in all
 	// task hubs, before it runs that orchestrator. While some do not fit, it leaves the orchestrator to

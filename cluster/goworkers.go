@@ -42,6 +42,7 @@ func (n *Node) connectHosts() {
 	c := &n.goCode.Cluster
 	c.Workers, c.Drained, c.Recovered, c.KeptBytes = n.directory.Workers, n.drains.has, n.bindingsChanged, n.memory.Executions/4
 	c.Withheld, c.Guard, c.Dev = n.goIndex.Withheld, n.code.guard, n.cfg.Dev
+	c.ReleaseName = n.releaseName
 	c.ReleaseOf, c.Older, c.Route = n.releaseOf, n.goIndex.Releases.Older, n.goIndex.Route
 	c.TookChild, c.Nearness = n.calls.CheckChild, n.nearness
 	c.CallWorker = func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error) {

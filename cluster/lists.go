@@ -48,7 +48,7 @@ type InstancesList struct {
 // the call. An orchestration that exists from the first page to the last appears exactly once, if it
 // fits the filter all the time. Errors: [ErrNeedsUpgrade], [leader.ErrInvalid], ErrUnavailable.
 func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesList, err error) {
-	if err := n.checkFilterLevel(q.Filter); err != nil {
+	if err := n.prepareFilter(&q.Filter); err != nil {
 		return list, err
 	}
 	size := 0
@@ -95,7 +95,7 @@ type InstanceCounts struct {
 // Errors: as for [Node.Instances].
 func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts, error) {
 	counts := InstanceCounts{Groups: make(map[string]int64)}
-	if err := n.checkFilterLevel(q.Filter); err != nil {
+	if err := n.prepareFilter(&q.Filter); err != nil {
 		return counts, err
 	}
 	parts, err := n.listedPartitions()
@@ -267,11 +267,18 @@ func (n *Node) listedPartitions() ([]layout.Partition, error) {
 	return l.Partitions, n.layouts.NeedsLevel(layout.ManagementLevel, "a list of orchestrations")
 }
 
-// checkFilterLevel refuses a filter of which some leaders might ignore a part.
-func (n *Node) checkFilterLevel(f history.Filter) error {
+// prepareFilter refuses a filter of which some leaders might ignore a part. It spells a release as the records do.
+func (n *Node) prepareFilter(f *history.Filter) error {
 	switch _, err := n.listedPartitions(); { // without a layout, the level is unknown
 	case err != nil:
 		return err
+	case f.Release != "":
+		name := history.ReleaseName(f.Release)
+		if name == "" {
+			return fmt.Errorf("%w: the filter has the release %.40q, which is no name", leader.ErrInvalid, f.Release)
+		}
+		f.Release = name
+		return n.layouts.NeedsLevel(history.EditionLevel, "a filter by release")
 	case len(f.Where) > 0:
 		return n.layouts.NeedsLevel(layout.EffectsLevel, "a condition on a tag")
 	case f.TopLevel:

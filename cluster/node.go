@@ -379,7 +379,8 @@ func (n *Node) connect() {
 	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
-		Own: jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
+		Release: n.releaseName(nil, n.self),
+		Own:     jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
 		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,

@@ -264,7 +264,7 @@ func (n *Node) judgeCanary(ctx context.Context, hub history.TaskHub, c history.C
 		return l
 	})
 	if err == nil && l.Canaries[hub].Why == why {
-		n.log.Warn("stopped a canary", "taskhub", string(hub), "release", c.Release, "reason", why)
+		n.log.Warn("stopped a canary release of your code", "taskhub", string(hub), "release", c.Release, "reason", why)
 	}
 	return err
 }

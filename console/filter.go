@@ -19,7 +19,7 @@ import (
 func textsOf(f *client.Filter) map[string]*string {
 	return map[string]*string{
 		"name": &f.Name, "version": &f.Version, "id-prefix": (*string)(&f.IDPrefix), "parent": (*string)(&f.Parent),
-		"waits-for": &f.WaitsFor, "failure": &f.Failure,
+		"waits-for": &f.WaitsFor, "failure": &f.Failure, "release": &f.Release,
 	}
 }
 

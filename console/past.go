@@ -140,6 +140,9 @@ func (*past) Course(row timeline.Row) (lines []string) {
 		if s.Node != "" {
 			line += " on " + s.Node
 		}
+		if s.Release != "" {
+			line += ", release " + s.Release
+		}
 		if s.Error != "" {
 			line += ": " + s.Error
 		}

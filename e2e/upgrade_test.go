@@ -45,6 +45,10 @@ var newForms = []struct {
 		_, err := api.ListPage(ctx, client.Filter{}, client.WithPageSize(1))
 		return err
 	}},
+	{"a filter by release", 7, func(ctx context.Context, api *client.Client) error {
+		_, err := api.Count(ctx, client.Filter{Release: "v2"})
+		return err
+	}},
 	{"letting a parked instance fail", 6, func(ctx context.Context, api *client.Client) error {
 		if err := api.LetFail(ctx, "nobody"); !errors.Is(err, client.ErrNotFound) {
 			return err

@@ -20,6 +20,13 @@ func TestWithAttempt(t *testing.T) {
 	}
 }
 
+func TestOlderWorkersTakeTheReleaseForAPartOfTheNode(t *testing.T) {
+	stored := func(a Attempt) []byte { return EncodeEvents([]Event{{Body: &TaskCompleted{Attempts: []Attempt{a}}}}) }
+	if got, known := stored(Attempt{Node: "w1", Release: "v2"}), stored(Attempt{Node: "w1\x00v2"}); !slices.Equal(got, known) {
+		t.Errorf("got %x, want %x", got, known)
+	}
+}
+
 func TestFirstAttemptIsSmall(t *testing.T) {
 	size := func(all ...Attempt) int { return len(EncodeEvents([]Event{{Body: &TaskCompleted{Attempts: all}}})) }
 	if n := size(Attempt{Number: 1, Node: "n1", Took: time.Second}) - size(); n > 12 {

@@ -91,7 +91,7 @@ type Episode struct {
 	Release uint64
 	// OnGoWorker is set with Release if that is the release of a Go worker.
 	OnGoWorker bool
-	// ReleaseName is the name of that release, if it has one. It is also set beside an error that its code has caused.
+	// ReleaseName is the name of that release, if it has one. Both are also set beside an error that its code has caused.
 	ReleaseName string
 }
 

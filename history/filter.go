@@ -32,7 +32,7 @@ type Filter struct {
 
 	// Where has more conditions on tags; all must hold. They need format level 6.
 	Where []TagCondition `json:",omitempty"`
-	// Release selects orchestrations of which this release of your code has run a turn, or an attempt that has ended. It is a
+	// Release selects orchestrations of which this release of your code has run a turn, an attempt or a child. It is a
 	// name from worker.WithProgram, or the Program of a node. It needs format level 7.
 	Release string `json:",omitempty"`
 }

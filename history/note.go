@@ -60,6 +60,8 @@ type Note struct {
 	// GaveUp is set on a failed end if the code has needed further episodes or steps to end its work. It is the position
 	// of the episode in which it failed, like ClockRead. It needs [EditionLevel].
 	GaveUp int64
+	// Releases is set on the outcome of a sub-orchestration: the named releases that have worked for it. It needs [EditionLevel].
+	Releases []string
 
 	// The other fields are for [ExecutionRewound].
 
@@ -191,7 +193,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -223,6 +225,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.GaveUp)
 	pointer(c, &n.Guard)
 	pack.Number(c, &n.Timeout)
+	pack.Texts(c, &n.Releases)
 }
 
 // bodyField stores a body that may be nil.

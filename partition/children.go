@@ -299,7 +299,10 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	if r.strays != nil && p.Operation == "" {
 		note.Strays = r.strays.All
 	}
-	if note.Strays != nil || note.QueueAge != 0 {
+	if p.Operation == "" {
+		note.Releases = r.allReleases()
+	}
+	if note.Strays != nil || note.QueueAge != 0 || len(note.Releases) > 0 {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

@@ -154,6 +154,10 @@ type Record struct {
 	// DroppedEvents counts the events that had no room since. Both need edition 2.
 	Overrun       *history.Failure
 	DroppedEvents int64
+	// Release names the release that ran the orchestrator last. OtherReleases have run earlier turns, attempts or children. They
+	// stay when the run continues as new or is rewound, are not changed in place, and need format level 7.
+	Release       string
+	OtherReleases []string
 	// Backlog is that of the last [history.Episode].
 	Backlog []history.Untaken
 	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. startBytes is
@@ -182,7 +186,8 @@ func (r *Record) Encode() []byte {
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
-			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.startBytes > 0))
+			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.startBytes > 0,
+			r.Release != "", len(r.OtherReleases) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -297,6 +302,8 @@ func (r *Record) fields(c *pack.Codec) {
 	rows.ValuesField(c, &r.inherited)
 	pack.Number(c, &r.moreInherited)
 	pack.Number(c, &r.startBytes)
+	pack.Text(c, &r.Release)
+	pack.Texts(c, &r.OtherReleases)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -385,6 +392,9 @@ func (r *Record) String() string {
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
 	l.number("edition", int64(r.Edition))
+	if all := r.allReleases(); len(all) > 0 {
+		l.add("releases=%q", all)
+	}
 	l.flag("overrun", r.Overrun != nil)
 	l.number("dropped-events", r.DroppedEvents)
 	l.number("kept", r.Kept)

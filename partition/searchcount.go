@@ -38,7 +38,7 @@ func (q Search) Count(r Reader, by history.GroupBy, add func(group string, n int
 // onlyLists reports whether the filter has nothing but what the lists tell.
 func (q Search) onlyLists() bool {
 	f := &q.Filter
-	return f.Failure == "" && f.Version == "" && f.IDPrefix == "" && len(f.Tags) == 0 && len(f.Where) == 0 && f.Parent == "" && !f.TopLevel &&
+	return f.Failure == "" && f.Version == "" && f.Release == "" && f.IDPrefix == "" && len(f.Tags) == 0 && len(f.Where) == 0 && f.Parent == "" && !f.TopLevel &&
 		f.Created.IsZero() && f.Changed.IsZero() && f.Completed.IsZero()
 }
 

@@ -52,6 +52,9 @@ type Facts struct {
 	Causes  []history.Cause
 	Untaken []history.Untaken
 	ToCheck []history.StepToCheck
+	// Release ran its orchestrator last, and OtherReleases did other work for it.
+	Release       string
+	OtherReleases []string
 	// Sections are the decisions that began the critical sections which the orchestration has not left.
 	Sections []int32
 	// OnWorker is set if the orchestration runs or ran on workers.
@@ -92,7 +95,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if len(first.Causes) == 0 {
 			a := atRest(advisor{hub, id}, first)
-			a.Sentences = slices.Concat(a.Sentences, aboutChecks(id, first.ToCheck), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken))
+			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first.ToCheck), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken))
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
@@ -123,6 +126,9 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if l := t.last(); l.Cause.Kind == history.WaitsForDecision {
 			answer.Plan, answer.Advice = advisor{hub, l.Instance}.onDecision(l.Cause, last)
+		}
+		if l := t.last(); mayBeBadRelease(l.Cause) {
+			answer.Sentences = append(answer.Sentences, aboutReleases(l.Instance, last)...)
 		}
 		for _, l := range t.links {
 			f := w.seen[l.Instance]

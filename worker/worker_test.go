@@ -159,6 +159,9 @@ func TestAWorkerWaitsForEverAndSaysSoRarely(t *testing.T) {
 		c := dial(t, "127.0.0.1:1", client.WithDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody is there") }))
 		w := start(t, c, greetings())
 		time.Sleep(10 * time.Minute) // simulated
+		if w.logged("program is the release of your code") != 1 || w.logged(" program=1 release=") != 1 {
+			t.Error("the first line of the log does not say whose releases it names")
+		}
 		if n := w.logged("nobody is there"); n < 2 || n > 10 || w.Serving() == nil {
 			t.Errorf("%d lines in the log; serving: %v", n, w.Serving())
 		}

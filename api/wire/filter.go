@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 		m.WaitsFor = conditionsMark + f.WaitsFor
 	}
 	if f.Release != "" {
-		m.Release, m.WaitsFor = text(f.Release), releaseMark+m.WaitsFor
+		m.Release, m.WaitsFor = text(cmp.Or(history.ReleaseName(f.Release), f.Release)), releaseMark+m.WaitsFor
 	}
 	return m
 }

@@ -23,6 +23,8 @@ type Config struct {
 	Self peer.NodeID
 	// Process is the random number of this process of the node.
 	Process uint64
+	// Release names the release of the node's code in the results of its attempts. It may be empty.
+	Release string
 	// Capacity is how many attempts run here at a time.
 	Capacity int
 	Code     Code

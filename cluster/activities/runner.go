@@ -267,6 +267,9 @@ func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 	if result.Attempt = a.task.Attempt; a.lease == nil { // otherwise it names the worker
 		result.Node = string(w.cfg.Self)
 	}
+	if !a.task.ForWorker {
+		result.Release = w.cfg.Release
+	}
 	a.result = &result
 	if w.beating[a.task.Attempt] == a {
 		delete(w.beating, a.task.Attempt)

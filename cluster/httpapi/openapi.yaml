@@ -32,6 +32,7 @@ x-shared:
   - &createdTimeTo {name: createdTimeTo, in: query, schema: {type: string, format: date-time}, description: Created before this time.}
   - &instanceIdPrefix {name: instanceIdPrefix, in: query, schema: {type: string}, description: The beginning of the ID.}
   - &where {name: where, in: query, schema: {type: array, items: {type: string}}, description: "Conditions on tags that must all hold, such as customer=42, region in eu,us, sku^=AB- or total>=100."}
+  - &release {name: release, in: query, schema: {type: string}, description: "A release of your code that has run a turn, an attempt or a child of the instance."}
   - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
   - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
@@ -136,9 +137,9 @@ paths:
   /search:
     get:
       operationId: searchInstances
-      summary: List instances by their tags, newest first
+      summary: List instances by their tags or release, newest first
       x-role: read
-      parameters: [*taskHub, *connection, *where, *runtimeStatus, *createdTimeFrom, *createdTimeTo, *instanceIdPrefix, *showInput, *top, *continuation]
+      parameters: [*taskHub, *connection, *where, *release, *runtimeStatus, *createdTimeFrom, *createdTimeTo, *instanceIdPrefix, *showInput, *top, *continuation]
       responses:
         <<: *errors
         "200": {description: A page., headers: *next, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Status"}}}}}
@@ -155,7 +156,7 @@ paths:
       operationId: purgeInstances
       summary: Purge the ended instances that match
       x-role: administer
-      parameters: [*taskHub, *connection, *runtimeStatus, {<<: *createdTimeFrom, required: true}, *createdTimeTo, *instanceIdPrefix, *where]
+      parameters: [*taskHub, *connection, *runtimeStatus, {<<: *createdTimeFrom, required: true}, *createdTimeTo, *instanceIdPrefix, *where, *release]
       responses:
         <<: *errors
         "200": {description: The purge is done., content: *purged}
@@ -426,6 +427,8 @@ components:
         lastUpdatedTime: {type: string, format: date-time}
         historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
         tags: {type: object, additionalProperties: {type: string}, description: Only in the answer of a search.}
+        release: {type: string, description: The named release of your code that ran the orchestrator last.}
+        otherReleases: {type: array, items: {type: string}, description: "Those that have run its activities, its children or earlier turns."}
         toCheck:
           description: Steps whose effect a person must check. A last item with "more" counts the rest.
           type: array

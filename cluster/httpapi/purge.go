@@ -49,7 +49,7 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 
 func (q *query) purgeFilter() (history.Filter, error) {
 	// If a misspelled filter were ignored, the purge would delete too much.
-	q.only("createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "where", "taskHub", "connection", "code")
+	q.only("createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "where", "release", "taskHub", "connection", "code")
 	q.notEmpty("createdTimeTo", "runtimeStatus", "instanceIdPrefix", "taskHub")
 	f := q.filter()
 	switch {

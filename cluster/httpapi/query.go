@@ -151,8 +151,11 @@ func (q *query) filter() history.Filter {
 	if err != nil {
 		q.err = cmp.Or(q.err, invalid("where: %v", err))
 	}
+	if q.notEmpty("release"); len(q.list("release")) > 1 {
+		q.refuse("release", "one name")
+	}
 	return history.Filter{
-		Status: q.statuses("runtimeStatus"), IDPrefix: history.InstanceID(q.text("instanceIdPrefix")),
+		Status: q.statuses("runtimeStatus"), IDPrefix: history.InstanceID(q.text("instanceIdPrefix")), Release: q.text("release"),
 		Created: history.Period{From: q.time("createdTimeFrom"), To: q.time("createdTimeTo")}, Where: where,
 	}
 }

@@ -27,24 +27,27 @@ func (q *query) view() view {
 
 // instanceStatus is the JSON form of an instance.
 type instanceStatus struct {
-	Name         string                `json:"name"`
-	ID           history.InstanceID    `json:"instanceId"`
-	Status       string                `json:"runtimeStatus"`
-	Input        any                   `json:"input"`
-	CustomStatus any                   `json:"customStatus"`
-	Output       any                   `json:"output"`
-	Created      string                `json:"createdTime"`
-	Updated      string                `json:"lastUpdatedTime"`
-	History      []*event              `json:"historyEvents,omitzero"`
-	Untaken      []history.Untaken     `json:"untaken,omitempty"`
-	ToCheck      []history.StepToCheck `json:"toCheck,omitempty"`
-	Tags         map[string]string     `json:"tags,omitempty"` // only in a search
+	Name          string                `json:"name"`
+	ID            history.InstanceID    `json:"instanceId"`
+	Status        string                `json:"runtimeStatus"`
+	Input         any                   `json:"input"`
+	CustomStatus  any                   `json:"customStatus"`
+	Output        any                   `json:"output"`
+	Created       string                `json:"createdTime"`
+	Updated       string                `json:"lastUpdatedTime"`
+	History       []*event              `json:"historyEvents,omitzero"`
+	Untaken       []history.Untaken     `json:"untaken,omitempty"`
+	ToCheck       []history.StepToCheck `json:"toCheck,omitempty"`
+	Release       string                `json:"release,omitempty"`
+	OtherReleases []string              `json:"otherReleases,omitempty"`
+	Tags          map[string]string     `json:"tags,omitempty"` // only in a search
 }
 
 func statusOf(in leader.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
 		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
 		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken, ToCheck: in.ToCheck,
+		Release: in.Release, OtherReleases: in.OtherReleases,
 	}
 	if showInput {
 		s.Input = eventjson.Payload(in.Input)
@@ -95,14 +98,15 @@ func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view)
 }
 
 func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
-	// Release 0.4 promises to ignore it. So this list shows at least what a purge with the same parameters deletes.
+	// Earlier releases promise to ignore these. So this list shows at least what a purge with the same parameters deletes.
 	c.query.values.Del("where")
+	c.query.values.Del("release")
 	return h.listPage(ctx, c, false)
 }
 
 // search is a route of its own, because older nodes ignore unknown parameters of a list.
 func (h *Handler) search(ctx context.Context, c *call) (answer, error) {
-	c.query.only("where", "createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "showInput", "top", "taskHub", "connection", "code")
+	c.query.only("where", "release", "createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "showInput", "top", "taskHub", "connection", "code")
 	return h.listPage(ctx, c, true)
 }
 

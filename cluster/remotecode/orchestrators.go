@@ -21,7 +21,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 				e.nameNewFields(&req, route{node: e.self})
 				episode, err := e.code.Episode(ctx, req)
 				req.Untried = req.Untried && ranNoLocal(err)
-				episode.Release = e.Cluster.ReleaseOf(nil, e.self)
+				err = e.addRelease(nil, e.self, req.FormatLevel, &episode, err)
 				return episode, err
 			},
 			func(here error) (history.Episode, error) {
@@ -32,6 +32,9 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 		if start := input.Load(); start != nil {
 			e.Cluster.TookChild(runOf(&req), by, start.Input)
 		}
+	}
+	if by, ok := errors.AsType[releaseError](err); ok {
+		episode.Release, episode.ReleaseName = by.id, by.name
 	}
 	if err != nil && req.Untried {
 		err = contract.Because(errors.Join(err, contract.ErrUntried), err.Error())
@@ -123,7 +126,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 		e.nameNewFields(&asked, v.route)
 		episode, err := e.watchedEpisode(v, &asked)
 		*untried = *untried && ranNoLocal(err)
-		episode.Release, episode.OnGoWorker = e.Cluster.ReleaseOf(v.worker, v.node), v.worker != nil
+		err = e.addRelease(v.worker, v.node, req.FormatLevel, &episode, err)
 		if err == nil && len(episode.Unrecorded) > 0 {
 			if err = e.hosts.askOtherRelease(v, &episode, req.Arrived); err == leader.ErrNoHandler {
 				refusing = new(episode)

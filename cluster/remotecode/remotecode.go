@@ -44,6 +44,8 @@ type cluster struct {
 	Recovered func()
 	// ReleaseOf identifies the release of the code on a Go worker, or else on a node.
 	ReleaseOf func(*history.Worker, peer.NodeID) uint64
+	// ReleaseName is like ReleaseOf, but returns the name of the release, if it has one.
+	ReleaseName func(*history.Worker, peer.NodeID) string
 	// Older returns the releases before the writer of an entity's state, and for how long all others have been absent.
 	// It may be nil.
 	Older func(work history.Work, writer uint64, created time.Time) ([]uint64, time.Duration)
@@ -90,6 +92,7 @@ var (
 func New(self peer.NodeID, code Code, r *rpc.Endpoint, orchestrations, entities Binders) *Executor {
 	e := &Executor{self: self, code: code, rpc: r, orchestrations: orchestrations, entities: entities, host: steps.NewHost(code, code)}
 	e.Cluster.ReleaseOf = func(*history.Worker, peer.NodeID) uint64 { return 0 }
+	e.Cluster.ReleaseName = func(*history.Worker, peer.NodeID) string { return "" }
 	e.Cluster.Route = func(rollout.Run) *rollout.Route { return nil }
 	e.Cluster.NewFields = func(rollout.Run, uint64) *codecs.NewFields { return nil }
 	e.Cluster.Nearness = func(peer.NodeID) nearby.Nearness { return nearby.Far }

@@ -12,5 +12,5 @@ func NamedRelease(program string) string {
 	if program == "" || len(program) == 32 && strings.TrimLeft(program, "0123456789abcdef") == "" {
 		return ""
 	}
-	return (&history.GoWorker{Program: program}).ShortProgram()
+	return history.ReleaseName(program)
 }

@@ -73,6 +73,8 @@ type attempt struct {
 	// began is when the running attempt began; zero: not known. node is set when it ends or is lost.
 	began time.Time
 	node  string
+	// release is set when its host reports its end.
+	release string
 	// counted counts it while it runs.
 	counted *workCount
 	// duplicates holds the callbacks of nodes that sent the result again before it was written.
@@ -147,7 +149,7 @@ func (ac *activities) setState(a *attempt, to attemptState) {
 	if to == attemptRunning {
 		ac.running++
 		a.counted = ac.countRunning(activityWork(a.id.Hub, a.row))
-		a.began, a.node = ac.now, ""
+		a.began, a.node, a.release = ac.now, "", ""
 		if a.id.Fence.Epoch < ac.epoch {
 			a.began = time.Time{}
 		}

@@ -19,10 +19,12 @@ func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []histor
 		return a.row.Attempts
 	}
 	earlier, began := a.row.Attempts, a.began
-	present.Number, present.Node = int32(a.row.Attempt), a.node
+	present.Number, present.Node, present.Release = int32(a.row.Attempt), a.node, a.release
 	switch {
 	case !a.row.Outside.IsZero():
-		earlier, present.Node, began = a.row.OutsideAttempt()
+		if earlier, present.Node, began = a.row.OutsideAttempt(); len(earlier) < len(a.row.Attempts) {
+			present.Release = a.row.Attempts[len(earlier)].Release
+		}
 	case a.state != attemptRunning:
 		return earlier
 	case present.Node == "":

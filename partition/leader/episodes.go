@@ -326,6 +326,9 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 			return err
 		}
 	}
+	if j.err != nil {
+		ep.noteReleaseOfJob(j)
+	}
 	full, isFull := errors.AsType[streamFullError](j.err)
 	switch unsent, ok := errors.AsType[unsentError](j.err); {
 	case ok:

@@ -218,5 +218,8 @@ func (in *Instance) Bytes() int {
 	for _, text := range in.Waiting {
 		n += len(text)
 	}
-	return n
+	for _, release := range in.OtherReleases {
+		n += len(release)
+	}
+	return n + len(in.Release)
 }

@@ -75,6 +75,7 @@ func (pk *parking) parkUntilRoom(in *loadedInstance, e *noRoomError) error {
 // parkAfter parks an instance whose job found no code that fits. If the bindings have changed
 // since the job began, the instance is tried again at once.
 func (pk *parking) parkAfter(j *job, p partition.Parked) error {
+	pk.noteReleaseOfJob(j)
 	in, why := j.instance, p.Cause
 	var programs []string
 	switch {

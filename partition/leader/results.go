@@ -26,6 +26,7 @@ func (r *result) handle(l *loop) error {
 		r.fail()
 		return err
 	}
+	l.noteReleaseOfResult(in, r)
 	a := in.attempts[id.TaskID]
 	if a != nil && a.id == id && a.state == attemptFinished {
 		a.duplicates = append(a.duplicates, r.recorded)

@@ -63,6 +63,9 @@ type Instance struct {
 	SuspendReason string    `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
+	// Release and OtherReleases are those of [partition.Record].
+	Release       string   `msgpack:",omitempty"`
+	OtherReleases []string `msgpack:",omitempty"`
 	// BelowSaga is that of [partition.Record].
 	BelowSaga bool `msgpack:",omitempty"`
 	// Queue is where the run needs a place, without the limits. Nil: nowhere.
@@ -176,7 +179,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
-		ToCheck: rec.ToCheck(),
+		ToCheck: rec.ToCheck(), Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }
 

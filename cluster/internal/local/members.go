@@ -304,6 +304,16 @@ func (ms *Members) CodeOf(name peer.NodeID) string {
 	return ""
 }
 
+// ProgramOf returns the [NodeInfo].Program of a node.
+func (ms *Members) ProgramOf(name peer.NodeID) string {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if k := ms.known[name]; k != nil {
+		return k.info.Program
+	}
+	return ""
+}
+
 // EntitiesOf returns the entities that a node binds, and its [NodeInfo].EntityCode and EntityShapes.
 func (ms *Members) EntitiesOf(name peer.NodeID) (entities []string, code string, shapes map[string]uint64) {
 	ms.mu.Lock()

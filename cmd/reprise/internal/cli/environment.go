@@ -41,6 +41,8 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 	for _, s := range settings.Variables(flags) {
 		switch name := s.Flag.Name; {
 		case byID && (settings.IsFilter(s.Flag) || name == "yes" || name == "expect"): // they have no effect
+		case name == "release" && settings.IsFilter(s.Flag): // images and scripts have it for their own release
+			Printf(notes, "reprise: %s has no effect; put --release on the command line\n", s.Name)
 		case s.Value == "" && (changes && slices.Contains(limitingFlags, name) || slices.Contains(encryptingFlags, name)):
 			errs = append(errs, Usage("environment variable %s is empty; give it a value, or unset it", s.Name))
 		case s.Value != s.Raw && changes && settings.IsFilter(s.Flag) && (s.Value == "" || !settings.IsParsed(s.Flag)):

@@ -19,11 +19,11 @@ import (
 
 // filterFlags are the flags of all commands that select orchestrations.
 type filterFlags struct {
-	status                                           []string
-	name, version, prefix, parent, waitsFor, failure string
-	tags, where                                      []string
-	created, changed, completed                      periodFlags
-	topLevel                                         bool
+	status                                                    []string
+	name, version, release, prefix, parent, waitsFor, failure string
+	tags, where                                               []string
+	created, changed, completed                               periodFlags
+	topLevel                                                  bool
 
 	all *pflag.FlagSet // the flags themselves
 }
@@ -36,6 +36,7 @@ func (f *filterFlags) flags(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.status, "status", nil, "only with one of these `statuses`, comma-separated, such as failed,terminated")
 	flags.StringVar(&f.name, "name", "", "only of the orchestrator with this `name`")
 	flags.StringVar(&f.version, "version", "", "only with this `version`")
+	flags.StringVar(&f.release, "release", "", "only if the release of your code with this `name` has run a turn, an attempt or a child of it")
 	flags.StringVar(&f.prefix, "id-prefix", "", "only with an ID that begins with this `prefix`")
 	flags.StringArrayVar(&f.tags, "tag", nil, "only with this tag, as `key=value`; may be repeated")
 	flags.StringArrayVar(&f.where, "where", nil, "only if a tag fits this `condition`, such as 'region in eu,us', 'sku^=AB-' (prefix), 'total>=100' or 'due<2027-01-31' (UTC); may be repeated")
@@ -61,7 +62,7 @@ func (p *periodFlags) flags(to *pflag.FlagSet, what string) {
 func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 	out := client.Filter{
 		Name: f.name, Version: f.version, IDPrefix: history.InstanceID(f.prefix), Parent: history.InstanceID(f.parent), Failure: f.failure,
-		TopLevel: f.topLevel,
+		TopLevel: f.topLevel, Release: f.release,
 	}
 	if f.waitsFor != "" {
 		wait, err := history.ParseWait(f.waitsFor)
@@ -140,6 +141,7 @@ func filterText(f client.Filter) string {
 	add("status", strings.Join(statuses, ","))
 	add("name", f.Name)
 	add("version", f.Version)
+	add("release", f.Release)
 	add("id-prefix", string(f.IDPrefix))
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
 		if strings.Contains(key, "=") { // --tag would end the key there

@@ -32,6 +32,9 @@ func noteNothing(ctx context.Context, p *cli.Program, c *client.Client, t *cli.T
 				hint = cli.Suffix("; some wait for ", strings.Join(nearest(f.WaitsFor, causes), ", "))
 			}
 		}
+		if f.Release != "" {
+			hint += "; runs record a release only if its program gives it a name, as with worker.WithProgram"
+		}
 		p.Note("no orchestration fits; task hub %q has %s%s%s", t.Hub, countsText(all), named, hint)
 		return
 	}

@@ -71,6 +71,8 @@ type InstanceJSON struct {
 	Causes             []history.Cause       `json:"causes,omitempty"`
 	Untaken            []history.Untaken     `json:"untaken,omitempty"`
 	ToCheck            []history.StepToCheck `json:"toCheck,omitempty"`
+	Release            string                `json:"release,omitempty"`
+	OtherReleases      []string              `json:"otherReleases,omitempty"`
 	Parked             string                `json:"parked,omitempty"`
 	Deadline           time.Time             `json:"deadline,omitzero"`
 	CancelRequest      *cancelJSON           `json:"cancelRequest,omitempty"`
@@ -104,6 +106,7 @@ func statusJSON(in client.Instance) InstanceJSON {
 		CompletedTime: in.Completed, ScheduledStartTime: in.ScheduledStart,
 		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Parked: in.Parked,
 		Deadline: in.Deadline, OnWorker: in.OnWorker, Workers: in.Workers, EarlierExecutions: in.Earlier,
+		Release: in.Release, OtherReleases: in.OtherReleases,
 	}
 	if !in.CancelRequested.IsZero() {
 		out.CancelRequest = &cancelJSON{in.CancelRequested, in.CancelReason}
@@ -123,6 +126,12 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 	row("Name", "%s", in.Name)
 	if in.Version != "" {
 		row("Version", "%s", in.Version)
+	}
+	if in.Release != "" {
+		row("Release", "%s", in.Release)
+	}
+	if len(in.OtherReleases) > 0 {
+		row("Other releases", "%s", strings.Join(in.OtherReleases, ", "))
 	}
 	if in.Parent != "" {
 		row("Parent", "%s", in.Parent)

@@ -125,5 +125,5 @@ func segmentName(s timeline.Segment) string {
 	case s.Node == "":
 		return fmt.Sprintf("  attempt %d", s.Attempt)
 	}
-	return fmt.Sprintf("  attempt %d on %s", s.Attempt, s.Node)
+	return fmt.Sprintf("  attempt %d on %s%s", s.Attempt, s.Node, cli.Suffix(", release ", s.Release))
 }

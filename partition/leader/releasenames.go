@@ -1,0 +1,30 @@
+package leader
+
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// A turn notes its release by itself. This file notes the releases whose work leads to no turn.
+
+// noteReleaseOfJob notes the release of an episode that is not recorded, such as one that has panicked.
+func (b *base) noteReleaseOfJob(j *job) {
+	if in := j.instance; j.episode.Release != 0 && in.record.RanBy(j.episode.ReleaseName) && !in.fresh {
+		partition.WriteReleases(&b.state, in.addr, in.record)
+	}
+}
+
+// noteReleaseOfResult notes the release of an attempt. One whose result is not wanted any more counts, too: it may
+// have acted, or have been too slow.
+func (l *loop) noteReleaseOfResult(in *loadedInstance, r *result) {
+	if r.Release == "" || in.record == nil || in.fresh || l.freeze.Stage == freeze.Frozen || !l.cfg.atLevel(history.EditionLevel) {
+		return
+	}
+	if a := in.attempts[r.Attempt.TaskID]; a != nil && a.id == r.Attempt {
+		a.release = r.Release
+	}
+	if in.record.IsExecution(r.Attempt.Execution) && in.record.TouchedBy(r.Release) {
+		partition.WriteReleases(&l.state, in.addr, in.record)
+	}
+}
