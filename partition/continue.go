@@ -52,6 +52,9 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 // there may be many.
 func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.ExecutionCompleted, fx *Effects) error {
 	fx.Continued = firstMessages(r, t, end)
+	if err := carryStarts(s, a, r, t, fx.Continued); err != nil {
+		return err
+	}
 	started, status := fx.Continued[0].Event.Body.(*history.ExecutionStarted), history.Running
 	if t.OnlyVersion {
 		started.ScheduledStart, status = r.ScheduledStart, history.Pending
@@ -91,6 +94,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated = r.repeated
 	next.EndingChildren = hasFormer
+	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear = r.FollowsUnclear
 	next.Restarts, next.checks = r.Restarts, r.checksForNext()
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it

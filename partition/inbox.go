@@ -28,8 +28,8 @@ type InboxMessage struct {
 	// From format level 6 on, the event has an [Activity.ResultNote] instead.
 	Succeeded *history.Fence
 
-	omitted      int  // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
-	startOmitted bool // a start is among them
+	omitted      int // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
+	omittedStart int // the part of them that is a start
 }
 
 // EndsPause reports whether the message only asks for the episode after one that was [history.Episode.Paused]. It is

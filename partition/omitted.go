@@ -16,7 +16,7 @@ const maxWaitingPayload = 512
 
 // PayloadBytes returns the size of the message's payload, also if that is omitted.
 func (m *InboxMessage) PayloadBytes() int {
-	return m.omitted + m.startBytes() + len(history.PayloadOf(m.Event.Body))
+	return m.omitted + startBytes(m.Event) + len(history.PayloadOf(m.Event.Body))
 }
 
 // OmitPayload lets go of the payload if the message is stored. A turn can take the message only after
@@ -24,7 +24,7 @@ func (m *InboxMessage) PayloadBytes() int {
 func (m *InboxMessage) OmitPayload() {
 	if n := m.PayloadBytes() - m.omitted; m.Number != 0 && n > maxWaitingPayload {
 		if body := withoutPayload(m.Event.Body); body != nil {
-			m.startOmitted = m.HasStart()
+			m.omittedStart = startBytes(m.Event)
 			m.Event = m.Recorded()
 			m.Event.Body, m.omitted = body, n
 		}
@@ -77,8 +77,8 @@ func RestorePayload(r Reader, a Address, m *InboxMessage) error {
 	if err != nil {
 		return fmt.Errorf("read inbox of %s: %w", a, err)
 	}
-	if m.startOmitted {
-		m.Event.Extra, m.startOmitted = stored.Extra, false
+	if m.omittedStart > 0 {
+		m.Event.Extra, m.omittedStart = stored.Extra, 0
 	}
 	m.Event.Body, m.omitted = stored.Body, 0
 	return nil

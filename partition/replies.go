@@ -277,11 +277,16 @@ func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, s
 	if err != nil || final {
 		return err
 	}
+	return changeReceipt(s, a, u, until, func(r *Receipt) { r.Code, r.Started = code, r.Started || sameRun || k.seen })
+}
+
+// changeReceipt changes the receipt of an update, if it still has one.
+func changeReceipt(s Store, a Address, u *history.UpdateRequested, until time.Time, change func(*Receipt)) error {
 	receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until)
 	if receipt == nil || !receipt.Sent.Equal(u.Sent) {
 		return err
 	}
-	receipt.Code, receipt.Started = code, receipt.Started || sameRun || k.seen
+	change(receipt)
 	deleteReceipts(s, a, u, until)
 	SetReceipt(s, a, u.Request, u.Sent, *receipt)
 	return nil

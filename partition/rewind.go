@@ -177,12 +177,13 @@ func (w *rewinding) shorten() error {
 
 // measure sets what the record says about the length and the edition of the history.
 func (r *Record) measure(rows [][]history.Event) {
-	r.Episodes, r.Events, r.LastID, r.Edition = int64(len(rows)), 0, history.NoID, 0
+	r.Episodes, r.Events, r.LastID, r.Edition, r.startBytes = int64(len(rows)), 0, history.NoID, 0, 0
 	for _, events := range rows {
 		r.Edition = cmp.Or(r.Edition, history.EditionIn(events))
 		r.Events += int64(len(events))
 		for _, e := range events {
 			r.LastID = max(r.LastID, e.ID)
+			r.startBytes += startBytes(e)
 		}
 	}
 }
@@ -195,6 +196,13 @@ func (w *rewinding) returnMessages() {
 	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.Past.FailureText(), Children: w.children})
 	rewound.Extra = w.extra
 	messages := []history.Event{rewound}
+	dropStarts := func(forked bool) {
+		for i, e := range messages {
+			if losesStart(e, forked) {
+				messages[i].Extra = nil
+			}
+		}
+	}
 	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
 			switch b := e.Body.(type) {
@@ -204,6 +212,7 @@ func (w *rewinding) returnMessages() {
 				messages = append([]history.Event{e}, messages...)
 			case *history.ExecutionRewound:
 				if b.Fork != "" {
+					dropStarts(true)
 					messages = append([]history.Event{e}, messages...)
 				}
 			case *history.EventRaised, *history.UpdateRequested:
@@ -219,6 +228,7 @@ func (w *rewinding) returnMessages() {
 			messages = append(messages, *d.Outcome)
 		}
 	}
+	dropStarts(false)
 	messages = append(messages, w.untaken...)
 	inline := rows.UnsplitBytes
 	if copiedBytes(messages) > littleCarried {

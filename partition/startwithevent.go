@@ -2,12 +2,13 @@ package partition
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
 // An orchestration starts a run and sends it an event with one message: the start, with the event in its note. For an
-// open run, the two change places, because the start is still needed if the run ends first. No history gets that note.
+// open run, the two change places, because the start is still needed if the run ends first; see nextrun.go.
 
 // sendEvent carries out the decision to send an event.
 func sendEvent(s Store, a Address, r *Record, e history.Event, fx *Effects) error {
@@ -42,18 +43,34 @@ func StartOfEvent(e history.Event) (*history.SubOrchestrationInstanceCreated, er
 	return child, nil
 }
 
-// startBytes returns the size of the start that an event has in its note, unless that is omitted.
-func (m *InboxMessage) startBytes() int {
-	if m.Event.HasNote() && m.Event.Body.Kind() == history.KindEventRaised {
-		return len(m.Event.Extra)
+// startBytes returns the size of the start that an event or an update has in its note.
+func startBytes(e history.Event) int {
+	if e.HasNote() && (e.Body.Kind() == history.KindEventRaised || e.Body.Kind() == history.KindUpdateRequested) {
+		return len(e.Extra)
 	}
 	return 0
 }
 
-// HasStart reports whether the message is an event that can start the next run.
-func (m *InboxMessage) HasStart() bool { return m.startOmitted || m.startBytes() > 0 }
+// HasStart reports whether the message is an event or an update that can start the next run.
+func (m *InboxMessage) HasStart() bool { return m.omittedStart+startBytes(m.Event) > 0 }
 
-// Recorded returns the message as the code and the history get it.
+// Start returns that start for the time now. The payload must not be omitted.
+func (m *InboxMessage) Start(now time.Time) (*history.ExecutionStarted, error) {
+	note, err := m.Event.Note()
+	if err != nil {
+		return nil, err
+	}
+	started, ok := note.With.(*history.ExecutionStarted)
+	if !ok {
+		return nil, fmt.Errorf("the note of %s has no start", history.Describe(m.Event))
+	}
+	if note.Timeout > 0 {
+		started.Deadline = now.Add(max(started.ScheduledStart.Sub(now), 0)).Add(note.Timeout)
+	}
+	return started, nil
+}
+
+// Recorded returns the message without its start.
 func (m *InboxMessage) Recorded() history.Event {
 	e := m.Event
 	if m.HasStart() {

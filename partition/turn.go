@@ -142,6 +142,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		return fx, err
 	}
 	events := recordedEvents(t)
+	r.keepStarts(events, t)
 	if err := recordEpisode(s, a, r, events, t, &fx); err != nil {
 		return fx, err
 	}

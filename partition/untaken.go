@@ -24,6 +24,29 @@ func (r *Record) AddUntaken(u history.Untaken) {
 	}
 }
 
+// InheritUntaken lets a new run show what the one that it replaces has not taken, if that is of edition 2, and what that
+// has inherited.
+func (r *Record) InheritUntaken(old *Record) {
+	all, more := old.inherited, old.moreInherited
+	if old.Edition >= 2 && len(old.Untaken) > 0 {
+		all, more = slices.Concat(all, old.Untaken), more+old.Buffered-int64(len(old.Untaken))+old.DroppedEvents
+	}
+	cut := max(len(all)-history.MaxUntaken, 0)
+	r.inherited, r.moreInherited = all[cut:], more+int64(cut)
+}
+
+// Inherited returns these events as the status lists them.
+func (r *Record) Inherited() []history.Untaken {
+	all := slices.Clone(r.inherited)
+	if r.moreInherited > 0 {
+		all = append(all, history.Untaken{More: r.moreInherited})
+	}
+	for i := range all {
+		all[i].Replaced = true
+	}
+	return all
+}
+
 // endsWithoutCode reports whether the turn ends the instance, and nothing counts that its code may have done in it.
 func (t Turn) endsWithoutCode() bool {
 	return t.Episode.Completion() != nil && (t.ByServer || t.Episode.Decided[0].ID == history.NoID)
@@ -42,6 +65,7 @@ func (r *Record) noteUntaken(t Turn) {
 		}
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
+	r.Backlog = ep.Backlog
 }
 
 // addUnseen adds the events in the history that the code would have reported if it had seen its end.
@@ -104,9 +128,9 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	r.BufferedBytes = 0
 	for _, m := range t.Untaken {
 		u, _ := history.UntakenOf(m.Event)
-		u.Bytes = m.PayloadBytes()
+		u.Bytes += m.omitted - m.omittedStart
 		r.AddUntaken(u)
-		if !r.reserveUntaken(u.Bytes) {
+		if !r.reserveUntaken(m.PayloadBytes()) {
 			continue
 		}
 		if err := RestorePayload(s, a, m); err != nil {
