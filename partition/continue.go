@@ -93,6 +93,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated = r.repeated
+	next.Release, next.OtherReleases = r.Release, r.OtherReleases
 	next.EndingChildren = hasFormer
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear = r.FollowsUnclear

@@ -111,6 +111,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	r.Worker, r.UntriedIn = cmp.Or(t.Episode.Worker, r.Worker), 0
 	noteRelease(r, t)
 	r.noteChecks(t)
+	if err := r.noteReleaseNames(&t); err != nil {
+		return Effects{}, err
+	}
 	if err := noteStrays(a, r, t); err != nil {
 		return Effects{}, err
 	}
