@@ -142,7 +142,7 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 	} else if flooded {
 		untakenNow = fmt.Sprintf("%d bytes of events", dl.cfg.Limits.FullBytes)
 	}
-	if untakenNow != "" {
+	if untakenNow != "" && (untaken(in) > 0 || !awaits(in.record, m.Event.Body.(*history.EventRaised).Name)) { // else its next turn takes it
 		end := &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{
 			Type: history.FailureFlooded, NonRetriable: true,
 			Message: fmt.Sprintf("orchestration %q has %s that it has not taken, and other orchestrations send it more", in.addr.ID, untakenNow),

@@ -470,7 +470,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		return err
 	}
 	if !nothing {
-		passed, err := ep.forNextRun(in, j.episode)
+		passed, err := ep.forNextRun(in, j)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -33,13 +34,54 @@ func (in *loadedInstance) buffered() int64 {
 	return max(in.record.BufferedBytes, in.bufferedBytes)
 }
 
-// refuseBytes returns [ErrFull] if an instance has no room for an event or an update of a client.
-func (is *instances) refuseBytes(in *loadedInstance, payload history.Payload) error {
-	if len(payload) <= smallEventBytes {
+// awaits reports whether the code waits for an event.
+func awaits(r *partition.Record, name string) bool {
+	return slices.ContainsFunc(r.Awaits, func(awaited string) bool { return history.EventName(awaited) == history.EventName(name) })
+}
+
+// mayPileUp reports whether the history may have untaken messages with the name of m.
+func mayPileUp(r *partition.Record, m history.Untaken) bool {
+	names := r.Backlog
+	if r.Buffered <= int64(len(r.Untaken)) {
+		names = r.Untaken
+	}
+	return len(names) == 0 || slices.ContainsFunc(names, func(u history.Untaken) bool {
+		return u.Update == m.Update && (u.Name == m.Name || !m.Update && history.EventName(u.Name) == history.EventName(m.Name))
+	})
+}
+
+// excused returns how much of what is untaken in the history does not count against a message, because it has other
+// names. Otherwise one unread name would lock out all. Messages for which no code waits cannot flood a run this way.
+func (l *Limits) excused(r *partition.Record, m history.Untaken) (count, bytes int64) {
+	switch {
+	case r.Buffered == 0:
+	case !m.Update && awaits(r, m.Name):
+		return int64(l.FullEvents), int64(l.FullBytes)
+	case !mayPileUp(r, m):
+		return int64(max(l.FullEvents-2*l.Events, 0)), int64(l.FullBytes / 2)
+	}
+	return 0, 0
+}
+
+// refuseCount returns [ErrFull] if too many messages wait for an instance to get m. inbox counts those of no turn yet.
+func (l *Limits) refuseCount(r *partition.Record, inbox int64, m history.Untaken) error {
+	if excused, _ := l.excused(r, m); max(r.Buffered-excused, 0)+inbox < int64(l.Events) {
 		return nil
 	}
+	if m.Update {
+		return fmt.Errorf("%w: %d events and updates", ErrFull, r.Buffered+inbox)
+	}
+	return fmt.Errorf("%w: %d events", ErrFull, r.Buffered+inbox)
+}
+
+// refuseMessage returns [ErrFull] if an instance has no room for an event or an update of a client.
+func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error {
+	if err := is.cfg.Limits.refuseCount(in.record, int64(untaken(in)), m); err != nil || m.Bytes <= smallEventBytes {
+		return err
+	}
+	_, excused := is.cfg.Limits.excused(in.record, m)
 	limit := int64(is.cfg.Limits.UntakenBytes)
-	full, err := is.inboxExceeds(in, limit-in.buffered()-int64(len(payload)), limit/16)
+	full, err := is.inboxExceeds(in, limit-max(in.buffered()-excused, 0)-int64(m.Bytes), limit/16)
 	if err == nil && full {
 		err = fmt.Errorf("%w: at most %d bytes of events and updates may wait for it", ErrFull, limit)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -59,8 +58,8 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 		f = Forecast{Begun: rec.Status != history.Pending}
 		switch req.Action {
 		case history.Raise:
-			f.Awaited = slices.ContainsFunc(rec.Awaits, func(name string) bool { return history.EventName(name) == history.EventName(req.Event) })
-			f.setObstacle(rd.refuseRaise(rec))
+			f.Awaited = awaits(rec, req.Event)
+			f.setObstacle(rd.refuseRaise(rec, req.Event))
 		case history.Restart:
 			f.setObstacle(rd.space().refuse(&StartRequest{}, !req.NewID))
 		case history.RetryNow:
@@ -92,11 +91,11 @@ func (rd *readers) space() (s space) {
 	return s
 }
 
-func (rd *readers) refuseRaise(rec *partition.Record) error {
+func (rd *readers) refuseRaise(rec *partition.Record, name string) error {
 	if err := rd.space().refuse(&RaiseRequest{}, true); err != nil {
 		return err
 	}
-	return refuseEvent(rec.Buffered+rec.Stored, rd.cfg.Limits.Events)
+	return rd.cfg.Limits.refuseCount(rec, rec.Stored, history.Untaken{Name: name})
 }
 
 func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec *partition.Record, task int32, f *Forecast) error {

@@ -184,6 +184,7 @@ func (is *instances) removeReplaced(in *loadedInstance) error {
 	if err := partition.DeleteInstance(&is.state, in.addr, in.replaced); err != nil {
 		return err
 	}
+	in.record.InheritUntaken(in.replaced)
 	in.replaced = nil
 	return nil
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -14,76 +15,113 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.Execut
 	if spared || in.record != nil && !partition.MayReplace(in.record, started) {
 		dl.noteMismatch(in, started.Name)
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
-			m.Event.Extra = history.Note{With: started}.Extra()
+			note := history.Note{With: started}
+			if !started.Deadline.IsZero() && dl.cfg.atLevel(history.EditionLevel) {
+				note.Timeout = started.Deadline.Sub(dl.now)
+			}
+			m.Event.Extra = note.Extra()
 		}
 		if !spared {
 			return dl.deliverEvent(in, m)
 		}
-		if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
-			return err
-		}
-		dl.stats.UntakenEvents++
-		dl.discardRecorded(m)
-		return nil
+		return dl.deliverOrKeep(in, m)
 	}
 	if err := dl.deliverStart(in, started, m); err != nil {
 		return err
 	}
-	if err := dl.deliverEvent(in, newMessage(dl.now, event)); err != nil {
+	if err := dl.deliverOrKeep(in, newMessage(dl.now, event)); err != nil {
 		return err
 	}
 	return dl.instances.store(in) // no entry may have the start alone
 }
 
-// What the last turn of a run passes to the next one is bounded: in its entry, and with the pieces that go ahead.
-const (
-	passedInlineBytes = 8 << 20
-	passedBytes       = 2 * history.MaxPayloadBytes
-)
+// deliverOrKeep delivers an event that has come with a start. A run that has ended, as by a refusal of its queue, keeps
+// it as untaken.
+func (dl *delivery) deliverOrKeep(in *loadedInstance, m *message) error {
+	if in.record == nil || !in.record.Status.Ended() {
+		return dl.deliverEvent(in, m)
+	}
+	if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
+		return err
+	}
+	dl.stats.UntakenEvents++
+	dl.discardRecorded(m)
+	return nil
+}
 
-// forNextRun returns the waiting events that start the next run if an episode completes this one. Their senders cannot be
-// asked to wait, so they may be stored. Call it before the turn deletes their rows.
-func (ep *episodes) forNextRun(in *loadedInstance, episode history.Episode) (passed []*message, _ error) {
-	if end := episode.Completion(); end == nil || end.Status != history.Completed {
+// startNote returns the note with which the message of a request can move on from an open run, or nil.
+func (q *request) startNote(l *loop, in *loadedInstance) []byte {
+	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace || !l.cfg.atLevel(history.EditionLevel) {
+		return nil
+	}
+	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && in.record.Edition < 2 {
+		return nil
+	}
+	return history.Note{With: q.orStart.start.started(), Timeout: q.orStart.start.Timeout}.Extra()
+}
+
+// forNextRun returns the messages that move on if the episode of a job completes its run, and takes them out of the
+// episode. Call it before the turn deletes their rows.
+func (ep *episodes) forNextRun(in *loadedInstance, j *job) (passed []*partition.InboxMessage, err error) {
+	if end := j.episode.Completion(); end == nil || end.Status != history.Completed || len(j.episode.Unseen)+len(in.messages) == 0 {
 		return nil, nil
 	}
-	inline, all := 0, 0
-	for _, m := range in.messages {
-		if !m.HasStart() {
+	// Other requests are decided again.
+	accepted := slices.DeleteFunc(slices.Clone(in.messages), func(m *message) bool { return m.request != nil })
+	t := partition.Turn{Began: j.began, Episode: j.episode, Messages: inboxMessages(j.messages), Waiting: inboxMessages(accepted)}
+	passed, j.episode, err = partition.ForNextRun(&ep.state, in.addr, in.record, t)
+	last := len(passed) - 1
+	for _, m := range slices.Backward(accepted) {
+		if last < 0 || passed[last] != &m.InboxMessage {
 			continue
 		}
-		event := m.Event.Body.(*history.EventRaised)
-		size := m.PayloadBytes() + len(event.Name) + event.Trace.Bytes() + history.TagBytes(event.Tags) + len(in.ref.Hub) + len(in.ref.ID) + pendingRowBytes
-		if inline, all = inline+partition.InlineBytes(size), all+size; inline > passedInlineBytes || all > passedBytes {
-			break // the others stay untaken
-		}
-		passed, m.passed = append(passed, m), true
+		m.passed, last = true, last-1
 		if m.lane != nil { // the turn would drop it as one without effects
 			m.lane.record(m)
 		}
 	}
-	return passed, ep.instances.restorePayloads(in, passed)
+	return passed, err
 }
 
-// passToNextRun delivers these events again, in the entry that ends their run.
-func (dl *delivery) passToNextRun(in *loadedInstance, passed []*message) error {
+// passToNextRun starts the next run with the first of these messages, and gives it all of them, in the entry that ends
+// their run.
+func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxMessage) error {
 	if len(passed) == 0 {
 		return nil
 	}
-	for _, m := range passed {
-		note, err := m.Event.Note()
+	started, err := passed[0].Start(dl.now)
+	if err != nil {
+		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
+	}
+	started.ReplacesEnded = true
+	if err := dl.deliverStart(in, started, newMessage(dl.now, started)); err != nil {
+		return err
+	}
+	for i, old := range passed {
+		m := newMessage(dl.now, old.Event.Body)
+		if i > 0 {
+			m.Event.Extra = old.Event.Extra
+		}
+		if m.Event.Body.Kind() == history.KindUpdateRequested {
+			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
+		} else {
+			err = dl.deliverOrKeep(in, m)
+		}
 		if err != nil {
-			return err
-		}
-		started, ok := note.With.(*history.ExecutionStarted)
-		if !ok {
-			return fmt.Errorf("start the next run of %s: the note of its event has no start", in.addr)
-		}
-		if err := dl.deliverWithStart(in, started, m.Event.Body, newMessage(dl.now, started)); err != nil {
 			return err
 		}
 	}
 	return dl.instances.store(in)
+}
+
+// passUpdate gives the next run an update. Its callers ask again, and so learn of that run.
+func (dl *delivery) passUpdate(in *loadedInstance, m *message, answer partition.Answer) error {
+	u := m.Event.Body.(*history.UpdateRequested)
+	if err := partition.MoveUpdate(&dl.state, in.addr, u, answer, dl.now.Add(maxAheadOfClock)); err != nil {
+		return err
+	}
+	dl.episodes.tellReply(in, &history.UpdateCompleted{Request: u.Request, Failure: withdrawn}, true)
+	return dl.instances.post(in, m)
 }
 
 // withdrawn is the reply that makes [Leader.update] send its request through the loop again.
@@ -93,7 +131,7 @@ var withdrawn = &history.Failure{}
 // another run, its request is decided again.
 func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
 	u, ok := m.Event.Body.(*history.UpdateRequested)
-	if !ok || m.Number == 0 {
+	if !ok || m.Number == 0 || m.passed {
 		return nil
 	}
 	again, err := partition.WithdrawUpdate(&ep.state, in.addr, u, ep.now.Add(maxAheadOfClock))
@@ -103,4 +141,12 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
 		err = partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 	}
 	return err
+}
+
+// started returns the first event of the run, without its deadline.
+func (r *StartRequest) started() *history.ExecutionStarted {
+	return &history.ExecutionStarted{
+		Name: r.Name, Version: r.Version, Input: r.Input, ExecutionID: r.Execution,
+		ScheduledStart: r.ScheduledStart, Trace: r.Trace, Tags: r.Tags, Queue: r.Queue,
+	}
 }

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -42,7 +41,7 @@ func (dl *delivery) cancelForOverrun(in *loadedInstance, why *history.Failure, d
 // an awaited name have room up to twice the limits.
 func (dl *delivery) deliverToFlooded(in *loadedInstance, m *message, why *history.Failure) error {
 	r, limits := in.record, &dl.cfg.Limits
-	if r.Overrun != nil && slices.Contains(r.Awaits, m.Event.Body.(*history.EventRaised).Name) &&
+	if r.Overrun != nil && awaits(r, m.Event.Body.(*history.EventRaised).Name) &&
 		r.Buffered+int64(untaken(in)) < 2*int64(limits.FullEvents) &&
 		in.buffered()+r.StoredBytes+int64(in.unstoredBytes) < 2*int64(limits.FullBytes) {
 		return dl.instances.post(in, m)

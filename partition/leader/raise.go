@@ -67,7 +67,8 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: errEncryptedForWorker}
 		return nil
 	}
-	if err := cmp.Or(refuseEvent(in.record.Buffered+int64(untaken(in)), l.cfg.Limits.Events), l.instances.refuseBytes(in, r.Data)); err != nil {
+	note := q.startNote(l, in)
+	if err := l.instances.refuseMessage(in, history.Untaken{Name: r.Name, Bytes: len(r.Data) + len(note)}); err != nil {
 		q.done <- outcome{err: err}
 		return nil
 	}
@@ -77,17 +78,11 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if l.heldEvents.hold(q, in, r.Name, len(r.Data)) {
 		return nil
 	}
-	return l.instances.post(in, l.answers.newMessage(q, r.body()))
+	m := l.answers.newMessage(q, r.body())
+	m.Event.Extra = note
+	return l.instances.post(in, m)
 }
 
 func (r *RaiseRequest) body() history.Body {
 	return &history.EventRaised{Name: r.Name, Input: r.Data, Trace: r.Trace, Tags: r.Tags}
-}
-
-// refuseEvent returns [ErrFull] if too many events wait for an instance.
-func refuseEvent(waiting int64, limit int) error {
-	if waiting >= int64(limit) {
-		return fmt.Errorf("%w: %d events", ErrFull, waiting)
-	}
-	return nil
 }

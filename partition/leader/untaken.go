@@ -8,10 +8,10 @@ import (
 )
 
 // addUntaken adds the events and updates that have arrived and that the code has not taken. Some are
-// in its history, others are stored until it runs. Those that it has skipped follow.
+// in its history, others are stored until it runs. Those that it has skipped follow, and then those of replaced runs.
 func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
 	if rec.DroppedEvents == 0 && (rec.Status.Ended() && len(rec.Untaken) == 0 || rec.Buffered+rec.Stored == 0) {
-		in.Untaken = rec.Skipped
+		in.Untaken = slices.Concat(rec.Skipped, rec.Inherited())
 		return nil
 	}
 	in.Untaken = rec.Untaken
@@ -38,6 +38,7 @@ func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Recor
 	if more > 0 {
 		in.Untaken = append(in.Untaken, history.Untaken{More: more})
 	}
+	in.Untaken = append(in.Untaken, rec.Inherited()...)
 	return err
 }
 
@@ -70,7 +71,7 @@ func (in *loadedInstance) takeLastEvents() (taken []*message) {
 		}
 		event := m.Event.Body.(*history.EventRaised)
 		room -= m.PayloadBytes() + len(event.Name) + event.Trace.Bytes() + history.TagBytes(event.Tags) + pendingRowBytes
-		if m.HasStart() && in.record.Parent != nil { // a rewind of the parent needs the start, which no history has
+		if m.HasStart() && in.record.Parent != nil { // a rewind of the parent needs the start, which this turn would not record
 			room = -1
 		}
 		if room >= 0 {

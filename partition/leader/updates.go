@@ -109,16 +109,15 @@ func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.concludeUpdate(q, r, in.record)
 		return nil
 	}
-	if n := in.record.Buffered + int64(untaken(in)); n >= int64(l.cfg.Limits.Events) {
-		q.done <- outcome{err: fmt.Errorf("%w: %d events and updates", ErrFull, n)}
-		return nil
-	}
-	if err := l.instances.refuseBytes(in, r.Input); err != nil {
+	note := q.startNote(l, in)
+	if err := l.instances.refuseMessage(in, history.Untaken{Name: r.Name, Update: true, Bytes: len(r.Input) + len(note)}); err != nil {
 		q.done <- outcome{err: err}
 		return nil
 	}
 	l.readers.replies.setRun(q.waiter, in.record.StartedAs())
-	return l.instances.post(in, l.answers.newMessage(q, r.body()))
+	m := l.answers.newMessage(q, r.body())
+	m.Event.Extra = note
+	return l.instances.post(in, m)
 }
 
 func (r *UpdateRequest) body() history.Body {
