@@ -28,7 +28,7 @@ func ScheduleSignal[State, In, Out any](r *Registry, name string, e EntityRef[St
 }
 
 // ScheduleOption sets a part of a schedule: [Cron], [Every], [InZone], [IfRunning], [IfMissed],
-// [InputTemplate], [ScheduleInQueue]. For other parts, write a function:
+// [InputTemplate], [KeepLastResult], [ScheduleInQueue]. For other parts, write a function:
 //
 //	func(s *schedule.Spec) { s.Jitter = schedule.Duration(time.Minute) }
 type ScheduleOption func(*schedule.Spec)
@@ -53,6 +53,10 @@ func IfRunning(o schedule.Overlap) ScheduleOption { return func(s *schedule.Spec
 // IfMissed says what happens to times that passed during an outage or a pause. The default is
 // [schedule.RunLatest].
 func IfMissed(m schedule.Missed) ScheduleOption { return func(s *schedule.Spec) { s.Missed = m } }
+
+// KeepLastResult lets retention spare the run whose output client.LastResult returns. Orchestrators of edition 2 do
+// not need it; see [schedule.Spec].KeepLastResult.
+func KeepLastResult() ScheduleOption { return func(s *schedule.Spec) { s.KeepLastResult = true } }
 
 // InputTemplate makes the input of each run from its scheduled time; see [schedule.Target.InputAt]. It
 // replaces the whole input, so pass the zero value for that:

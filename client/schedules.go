@@ -36,17 +36,35 @@ func ScheduledSignal[State, In, Out any](c *Client, e reprise.EntityRef[State], 
 	return schedule.Target{Entity: e.ID(), Operation: p.Name(), Input: payload}, err
 }
 
-// LastResult returns the output of the newest run of a schedule that has completed. ok is false if there is none, or if
-// all are purged. A scheduled run gets it from an activity; see [From].
+// LastResult returns the output of the completed run of a schedule with the latest scheduled time. ok is false if there
+// is none, or if all are purged; see [reprise.KeepLastResult]. A scheduled run gets it from an activity; see [From].
 func LastResult[In, Out any](ctx context.Context, c *Client, name string, d reprise.Orchestrator[In, Out]) (out Out, ok bool, err error) {
-	completed := Filter{Name: d.Name(), Parent: schedule.EntityID(name), Status: []history.Status{history.Completed}}
-	for run, err := range c.List(ctx, completed, WithPageSize(1)) {
-		if err == nil {
-			out, err = Attach(c, d, run.ID).Result(ctx)
-		}
-		return out, err == nil, err
+	id, err := c.lastCompleted(ctx, name, d.Name())
+	if id == "" {
+		return out, false, err
 	}
-	return out, false, nil
+	out, err = Attach(c, d, id).Result(ctx)
+	return out, err == nil, err
+}
+
+// lastCompleted finds the run for [LastResult]. Lists begin with the newest, and no run is created before its time.
+// So the search ends at the first run that was created before the best time so far.
+func (c *Client) lastCompleted(ctx context.Context, name, orchestrator string) (id history.InstanceID, _ error) {
+	const clockSkew = time.Minute
+	var latest time.Time
+	completed := Filter{Name: orchestrator, Parent: schedule.EntityID(name), Status: []history.Status{history.Completed}}
+	for run, err := range c.List(ctx, completed, WithPageSize(32)) {
+		if err != nil {
+			return "", err
+		}
+		if run.Created.Add(clockSkew).Before(latest) {
+			break
+		}
+		if at := schedule.TimeOf(run.ID, run.Tags); at.After(latest) {
+			id, latest = run.ID, at
+		}
+	}
+	return id, nil
 }
 
 // Create creates a schedule. The error is [ErrExists] if one has the name, and [ErrInvalid] if something is

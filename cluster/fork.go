@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
@@ -38,18 +39,30 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	}
 	var read longRead
 	defer read.give()
-	if event, err = n.past(ctx, req, &read, &fork, nil); err != nil {
-		// An earlier copy of the request may have started the fork, and the other instance has changed since.
-		// Without a past, the leader only gives the answer that it remembers.
-		fork.Past, fork.Payloads = nil, nil
-		if _, unknown := route.Fork.Invoke(ctx, n.router, fork); unknown != nil {
-			return 0, err
-		}
-		return req.Event, nil
+	var again scheduled.Reopening
+	if event, err = n.past(ctx, req, &read, &fork, nil); err == nil {
+		again, err = n.reopening(ctx, req.Instance, req.As)
 	}
-	fork.Refusal = n.admission.Check(ctx, req.Instance.Hub)
-	_, err = route.Fork.Invoke(ctx, n.router, fork)
-	return event, err
+	if err == nil {
+		fork.Refusal, fork.Scheduled = n.admission.Check(ctx, req.Instance.Hub), again.Scheduled
+		err = again.Do(ctx, req.Identity, func() error {
+			if again.Refusal != "" {
+				return fmt.Errorf("%w: %s", leader.ErrNotForkable, again.Refusal)
+			}
+			_, err := route.Fork.Invoke(ctx, n.router, fork)
+			return err
+		})
+		if again.Refusal == "" {
+			return event, err
+		}
+	}
+	// An earlier copy of the request may have started the fork, and the other instance has changed since.
+	// Without a past, the leader only gives the answer that it remembers.
+	fork.Past, fork.Payloads = nil, nil
+	if _, unknown := route.Fork.Invoke(ctx, n.router, fork); unknown != nil {
+		return 0, err
+	}
+	return req.Event, nil
 }
 
 func (n *Node) checkFork(ctx context.Context, req ForkRequest) error {
@@ -75,7 +88,13 @@ func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Prev
 	if err == nil && req.As != "" {
 		err = n.checkFreeID(ctx, leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As})
 	}
+	var again scheduled.Reopening
+	if err == nil {
+		again, err = n.reopening(ctx, req.Instance, req.As)
+	}
 	switch {
+	case again.Refusal != "":
+		p.Refusal, p.Plan.Objections = preview.Sentences(again.Refusal), []history.Objection{history.ObjectionOverlap}
 	case errors.Is(err, leader.ErrNotForkable), errors.Is(err, leader.ErrExists):
 		p.Refusal = preview.Sentences(err.Error())
 	case err != nil:

@@ -227,6 +227,7 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 // jobError says what the error of a change means for a job.
 func jobError(ctx context.Context, err error) error {
 	switch {
+	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
 	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),

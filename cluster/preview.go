@@ -91,6 +91,16 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	switch {
 	case c.Action == history.Purge:
 		return n.trees.PreviewPurge(ctx, f.Instance, c.Recursive, n.hubSettings(f.Instance.Ref.Hub).Archive != "")
+	case c.Action == history.Restart:
+		as := f.Instance.Ref.ID
+		if c.NewIDs {
+			as = ""
+		}
+		if again, err := n.scheduledRuns().Check(ctx, f.Instance, as); err != nil {
+			return history.Preview{}, err
+		} else if again.Refusal != "" {
+			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil
+		}
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
 	}

@@ -32,7 +32,18 @@ func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) (err error)
 	} else if !errors.Is(err, leader.ErrNotFound) {
 		return err
 	}
-	_, err = route.Rewind.Invoke(ctx, n.router, req)
+	send := func() error {
+		if req.Found != nil {
+			req.Found.Refusal = cmp.Or(req.Found.Refusal, plan.Reopening.Refusal)
+		}
+		_, err := route.Rewind.Invoke(ctx, n.router, req)
+		return err
+	}
+	if plan.Refusal != "" {
+		err = send()
+	} else {
+		err = plan.Reopening.Do(ctx, req.Identity, send)
+	}
 	if errors.Is(err, leader.ErrNotRewindable) && n.layouts.AtLevel(history.EditionLevel) { // jobs store the plan
 		return preview.Refused(err, plan.Plan)
 	}
@@ -66,7 +77,7 @@ func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice hi
 func (n *Node) rewindSource() preview.Source {
 	return preview.Source{
 		Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, WentOnAbove: n.wentOnAbove,
-		Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers,
+		Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers, Schedules: n.scheduledRuns(),
 	}
 }
 

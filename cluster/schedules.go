@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/schedules"
 	"github.com/reprise-run/reprise/history"
@@ -111,6 +112,11 @@ func (n *Node) admitSpec(c schedule.Command, stored *schedule.State) (*schedule.
 	if err := n.checkScheduleQueue(&spec); err != nil {
 		return nil, err
 	}
+	if spec.KeepLastResult {
+		if err := n.layouts.NeedsLevel(history.EditionLevel, "keeping the last result of a schedule"); err != nil {
+			return nil, err
+		}
+	}
 	if err := cron.CheckZone(spec.Zone); err != nil && spec.Zone != stored.Spec.Zone {
 		return nil, fmt.Errorf("%w: zone: %w", leader.ErrInvalid, err)
 	}
@@ -193,6 +199,19 @@ func (n *Node) readSchedule(ctx context.Context, hub history.TaskHub, name strin
 		return &schedule.State{}, err
 	}
 	return decodeSchedule(name, e)
+}
+
+func (n *Node) scheduledRuns() scheduled.Runs {
+	return scheduled.Runs{Read: n.readSchedule, Change: n.ChangeSchedule, Status: n.Status, AtLevel: n.layouts.AtLevel, Log: n.log}
+}
+
+// reopening returns what the schedule of an instance says if that runs again under the ID as.
+func (n *Node) reopening(ctx context.Context, ref leader.InstanceRef, as history.InstanceID) (scheduled.Reopening, error) {
+	in, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err != nil {
+		return scheduled.Reopening{}, err
+	}
+	return n.scheduledRuns().Check(ctx, in, as)
 }
 
 // decodeSchedule reads the state of a schedule. Error: [leader.ErrNotFound] if it does not exist.

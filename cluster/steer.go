@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,16 +63,26 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 		return leader.StartAnswer{}, err
 	}
 	start.Instance.ID, start.Execution, start.Identity = req.As, req.Execution, req.Identity
+	start.Replaces, start.Reuse = cmp.Or(req.Run, start.Replaces), leader.DefaultReuse()
 	if !inPlace {
 		start.Replaces, start.Reuse = "", leader.ReusePolicy{}
-		return n.StartInstance(ctx, start)
 	}
-	start.Reuse = leader.DefaultReuse()
-	if req.Run != "" {
-		start.Replaces = req.Run
+	again, err := n.reopening(ctx, req.Instance, req.As)
+	if err != nil {
+		return leader.StartAnswer{}, err
 	}
-	a, err := n.StartInstance(ctx, start)
-	if errors.Is(err, leader.ErrExists) {
+	var a leader.StartAnswer
+	err = again.Do(ctx, req.Identity, func() (err error) {
+		if start.Scheduled = again.Scheduled; again.Refusal != "" {
+			start.Replaces = leader.Run(req.Execution) // so only the repetition of a start succeeds
+		}
+		a, err = n.StartInstance(ctx, start)
+		return err
+	})
+	switch {
+	case again.Refusal != "" && (errors.Is(err, leader.ErrReplaced) || errors.Is(err, leader.ErrNotFound)):
+		err = &scheduleError{again.Refusal, leader.ErrNotEnded}
+	case inPlace && errors.Is(err, leader.ErrExists):
 		err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", leader.ErrNotEnded)
 	}
 	return a, err

@@ -108,6 +108,8 @@ type CodeUse struct {
 	// Go. The others have edition 0 or 1.
 	Edition2  int64 `json:"edition2,omitempty" msgpack:",omitempty"`
 	NoEdition int64 `json:"noEdition,omitempty" msgpack:",omitempty"`
+	// Schedules counts the schedules that will start it, also paused ones.
+	Schedules int64 `json:"schedules,omitempty" msgpack:"-"`
 }
 
 // Editions says for people which editions have open runs. It is empty if none has.

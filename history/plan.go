@@ -170,6 +170,7 @@ const (
 	ObjectionInterrupted Objection = "interrupted" // the run was ended before its code went on from the last rewind
 	ObjectionStreams     Objection = "streams"     // activities would write their items again
 	ObjectionFork        Objection = "fork"        // a fork repeats the later steps of its original
+	ObjectionLaterRun    Objection = "later-run"   // a later run of its schedule has completed, and may have done its work
 	// ObjectionUnguarded says that a step might act twice. A [Guard] overcomes it safely.
 	ObjectionUnguarded Objection = "unguarded"
 )
@@ -177,7 +178,7 @@ const (
 // Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
 func (o Objection) Overrulable() bool {
 	switch o {
-	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionUnguarded:
+	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
 		return true
 	}
 	return false
@@ -192,6 +193,7 @@ const (
 	ObjectionLock      Objection = "lock" // it has failed in a critical section
 	ObjectionTooLarge  Objection = "too-large"
 	ObjectionDisplaced Objection = "displaced"  // its queue would not take it back
+	ObjectionOverlap   Objection = "overlap"    // another run of its schedule is open
 	ObjectionFrom      Objection = "from"       // [Guard].From names no single failed step or expired wait
 	ObjectionOldWorker Objection = "old-worker" // a Go worker of release 0.5 could not guard it
 )

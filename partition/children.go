@@ -81,7 +81,7 @@ func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) erro
 // startChild starts a child that was decided in the given episode, or holds it back.
 func startChild(s Store, a Address, r *Record, e history.Event, episode int64, fx *Effects) error {
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
-	child := Child{Instance: b.Instance, Execution: history.ChildExecution(r.Execution, taskID), Name: b.Name}
+	child := Child{Instance: b.Instance, Execution: childExecution(a, r, taskID, b.Instance), Name: b.Name}
 	if b.Detached {
 		sendStart(a, r, taskID, child, b, 0, fx)
 		return nil

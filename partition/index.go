@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // The index has a row for the parent and for each tag of a listed orchestration. The key has the task hub, the term
@@ -90,6 +91,10 @@ func reindex(s Store, a Address, r *Record, from, to []term) {
 func setTags(s Store, a Address, r *Record, tags map[string]string) {
 	if tags == nil || maps.Equal(tags, r.Tags) {
 		return
+	}
+	if at, ok := r.Tags[schedule.TimeTag]; ok { // the code of a fork does not know it
+		tags = maps.Clone(tags)
+		tags[schedule.TimeTag] = at
 	}
 	before := r.terms()
 	r.Tags = tags

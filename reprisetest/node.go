@@ -87,6 +87,7 @@ type options struct {
 	nodes    int
 	labels   map[string]string
 	fakes    []fake
+	retain   history.Retention
 	// plain leaves the code of the registry to others. Only the tests of this package set it, to run a Go worker.
 	plain bool
 	// mayPark lets a parked instance fail no test. Only those tests set it, too.
@@ -101,6 +102,10 @@ func Patience(d time.Duration) Option { return func(o *options) { o.patience = d
 // By default, it replays the history for each episode. Use Keep for tests with thousands of
 // events.
 func Keep() Option { return func(o *options) { o.kept = 0 } }
+
+// Retention purges completed orchestrations after d, as a real cluster does after seven days. By default, all of
+// them stay, so that a test may let months pass, and then look at them.
+func Retention(d time.Duration) Option { return func(o *options) { o.retain.Completed = d } }
 
 // Labels sets the labels of the node, by which activities can choose their nodes.
 func Labels(labels map[string]string) Option { return func(o *options) { o.labels = labels } }
@@ -150,7 +155,7 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	n.client = c
 	t.Cleanup(n.stop)
 	defer func() { n.up <- struct{}{} }()
-	if err := n.start(); err != nil {
+	if err := n.start(true); err != nil {
 		t.Fatalf("reprisetest: start the node: %v", err)
 	}
 	return n
@@ -190,7 +195,7 @@ func (n *Node) crash() error {
 			return fmt.Errorf("crash the node: %w", err)
 		}
 	}
-	if err := n.start(); err != nil {
+	if err := n.start(false); err != nil {
 		return fmt.Errorf("start the node again: %w", err)
 	}
 	return nil
@@ -221,7 +226,7 @@ func (n *Node) kill(h *host) error {
 }
 
 // start starts all nodes and waits until they are ready.
-func (n *Node) start() error {
+func (n *Node) start(first bool) error {
 	ctx := context.Background()
 	if n.injector != nil {
 		defer n.injector.gate.awaitOpen(ctx)
@@ -236,13 +241,16 @@ func (n *Node) start() error {
 			return err
 		}
 	}
-	return n.keepEnded(ctx)
+	if !first { // the test may have changed the settings since
+		return nil
+	}
+	return n.setRetention(ctx)
 }
 
-// keepEnded turns retention off: a test may let months pass, and then look at what has ended.
-func (n *Node) keepEnded(ctx context.Context) error {
+// setRetention replaces the default of a new cluster; see [Retention].
+func (n *Node) setRetention(ctx context.Context) error {
 	for deadline := time.Now().Add(failoverPatience); ; {
-		err := n.processOf(n.hosts[0]).node.SetTaskHub(ctx, "", &history.HubSettings{})
+		err := n.processOf(n.hosts[0]).node.SetTaskHub(ctx, "", &history.HubSettings{Retain: n.options.retain})
 		if !errors.Is(err, cluster.ErrUnavailable) || time.Now().After(deadline) {
 			return err
 		}

@@ -65,6 +65,8 @@ func (c *Command) Validate(name string) error {
 			return fmt.Errorf("backfill: %s is before %s; exchange the two", c.To.Format(time.RFC3339), c.From.Format(time.RFC3339))
 		}
 		return nil
+	case Reserve, Unreserve:
+		return history.ValidateOrchestrationID(c.Run.Instance)
 	case Resume, Trigger, Delete:
 		return nil
 	}
@@ -117,6 +119,10 @@ func (st *step) change(c Command, a *Answer) {
 		}
 	case Backfill:
 		st.backfill(c, a)
+	case Reserve:
+		st.reserve(c.Run, a)
+	case Unreserve:
+		st.unreserve(c.Run.Instance)
 	}
 }
 

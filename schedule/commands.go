@@ -17,6 +17,7 @@ type Command struct {
 	Again   bool      `json:"again,omitempty"`  // of [Backfill]: also times that have run
 	// DryRun lets a backfill only say how many times would run.
 	DryRun bool `json:"dryRun,omitempty"`
+	Run    Run  `json:"run,omitzero"` // of [Reserve] and [Unreserve]: its time and its instance
 }
 
 // Action is what a [Command] does.
@@ -31,6 +32,10 @@ const (
 	Trigger  Action = "trigger"
 	Backfill Action = "backfill"
 	Delete   Action = "delete"
+
+	// Only nodes ask for these, around a rewind, a restart or a fork; see reopen.go.
+	Reserve   Action = "reserve"
+	Unreserve Action = "unreserve"
 )
 
 // Answer is what became of a [Command]. The state keeps the last ones, so that the node that sent the
@@ -39,7 +44,7 @@ type Answer struct {
 	Request  string             `json:"request"`
 	Error    string             `json:"error,omitempty"`    // empty: done
 	Exists   bool               `json:"exists,omitempty"`   // of [Create]: a schedule with that name exists
-	Instance history.InstanceID `json:"instance,omitempty"` // of [Trigger]: the new orchestration
+	Instance history.InstanceID `json:"instance,omitempty"` // of [Trigger]: the new orchestration; of [Reserve]: the one that prevents it
 	Waits    bool               `json:"waits,omitempty"`    // of [Trigger]: it starts when the run before has ended
 	Times    int64              `json:"times,omitempty"`    // of [Backfill]: how many will run
 }

@@ -144,7 +144,7 @@ func (st *step) offer(r Run) {
 		st.unclaim(r.Time)
 	case st.missedWait() && st.Spec.Missed != RunAll && !st.mayOverlap() && len(st.Running) > 0 && !st.onlyBackfills():
 		st.overlapBacklog(r)
-	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && st.onlyBackfills():
+	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && (st.onlyBackfills() || st.onlyReserved()):
 		st.join(r)
 	default:
 		if why := st.overlap(&r); why != "" {
@@ -179,11 +179,11 @@ func (st *step) overlap(r *Run) (skipped string) {
 	default:
 		return notEnded
 	}
-	r.Instance, r.Status = st.newID(r.Time), history.Pending.String()
+	r.Instance, r.Status = st.newID(*r), history.Pending.String()
 	queued := *r
 	st.Queued = &queued
 	return ""
 }
 
 // mayOverlap reports whether several runs may go on at the same time.
-func (st *step) mayOverlap() bool { return st.Spec.Overlap == Allow || st.Spec.Target.Entity != "" }
+func (s *State) mayOverlap() bool { return s.Spec.Overlap == Allow || s.Spec.Target.Entity != "" }

@@ -20,11 +20,15 @@ type forms struct {
 	State    State
 	Commands []Command
 	WakeUp   WakeUp
+	Level7   struct {
+		State    State
+		Commands []Command
+	}
 }
 
 func exampleForms() forms {
 	at := func(minute time.Duration) time.Time { return noon.Add(minute * time.Minute) }
-	return forms{
+	f := forms{
 		State: State{
 			Spec: Spec{
 				Name: "n", Description: "a report", Tags: map[string]string{"team": "sales"}, Cron: "* * * * *", Zone: "Europe/Berlin",
@@ -54,6 +58,10 @@ func exampleForms() forms {
 		},
 		WakeUp: WakeUp{7, at(5)},
 	}
+	again := Run{Time: at(1), Instance: "n-1"}
+	f.Level7.State = State{Spec: Spec{KeepLastResult: true}, Seed: "abc", Completed: at(2)}
+	f.Level7.Commands = []Command{{Request: "8", Action: Reserve, Run: again}, {Request: "9", Action: Unreserve, Run: again}}
+	return f
 }
 
 func TestGolden(t *testing.T) {

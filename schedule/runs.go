@@ -22,7 +22,7 @@ func (st *step) start(r *Run) (why string) {
 	}
 	r.Began = st.Now
 	if r.Instance == "" {
-		r.Instance = st.newID(r.Time)
+		r.Instance = st.newID(*r)
 	}
 	input, err := st.input(r.Time)
 	if err != nil {
@@ -68,14 +68,9 @@ func (st *step) input(t time.Time) (input history.Payload, err error) {
 	return input, err
 }
 
-// newID returns an instance ID for the run of a time. Its end is random, so nobody can take it in advance.
-func (st *step) newID(t time.Time) history.InstanceID {
-	const letters = "abcdefghijklmnopqrstuvwxyz0123456789"
-	var end [8]byte
-	for i := range end {
-		end[i] = letters[st.Random.IntN(len(letters))]
-	}
-	return history.InstanceID(fmt.Sprintf("%s-%s-%s", st.Spec.Name, t.UTC().Format("20060102T150405Z"), end[:]))
+// indexOf finds the run of an instance. A reservation does not count.
+func indexOf(all []Run, id history.InstanceID) int {
+	return slices.IndexFunc(all, func(r Run) bool { return r.Instance == id && !r.Reserved() })
 }
 
 // ended records the outcome of a run.
@@ -84,8 +79,7 @@ func (st *step) ended(o history.Outcome) {
 	if o.Failure != nil {
 		failure = short(o.Failure.Message)
 	}
-	of := func(r Run) bool { return r.Instance == o.Instance }
-	if i := slices.IndexFunc(st.Running, of); i >= 0 {
+	if i := indexOf(st.Running, o.Instance); i >= 0 {
 		r := st.Running[i]
 		st.Running = slices.Delete(st.Running, i, i+1)
 		if o.Failure != nil && o.Failure.Type == history.FailureExists { // somebody has taken its ID
@@ -94,7 +88,7 @@ func (st *step) ended(o history.Outcome) {
 				st.skipRun(r, "it was canceled before it began")
 				return
 			}
-			r.Instance = ""
+			r.Instance = st.idFrom(st.Random, r.Time)
 			st.startOrSkip(r)
 			return
 		}
@@ -105,7 +99,7 @@ func (st *step) ended(o history.Outcome) {
 		}
 		return
 	}
-	if i := slices.IndexFunc(st.Recent, of); i >= 0 { // it was rewound, and has ended again
+	if i := indexOf(st.Recent, o.Instance); i >= 0 { // it was rewound below format level 7, and has ended again
 		r := &st.Recent[i]
 		if r.failed() {
 			st.Failed--

@@ -37,6 +37,9 @@ type Spec struct {
 	Missed  Missed  `json:"missed,omitempty"`  // empty: [RunLatest]
 	// TooLate is how late a missed time may be to run at all. 0: any time later.
 	TooLate Duration `json:"tooLate,omitempty"`
+	// KeepLastResult treats all runs like those of edition 2: retention spares the completed run with the latest time,
+	// copies under other IDs belong to the schedule, and the rewind of an earlier time must allow repeats.
+	KeepLastResult bool `json:"keepLastResult,omitempty"`
 }
 
 // Equal reports whether two schedules do the same. A default may be written out in only one of them.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // State is what a schedule remembers: the state of its entity. It is encoded with each operation, so it is
@@ -45,6 +47,10 @@ type State struct {
 	KnownFrom time.Time `json:"knownFrom,omitzero"`
 
 	Answers []answered `json:"answers,omitempty"` // to the last commands, the oldest first
+
+	// Seed decides the IDs of runs; see ids.go. Completed is the latest time whose run has completed. Both need [Env].Level7.
+	Seed      string    `json:"seed,omitempty"`
+	Completed time.Time `json:"completed,omitzero"`
 }
 
 // stretch is scheduled times that wait: those after After, up to To.
@@ -113,6 +119,19 @@ func (s *State) Answer(request string) (Answer, bool) {
 // finish adds a run to those that have ended.
 func (s *State) finish(r Run) {
 	s.Recent = last(append(s.Recent, r), maxRecent)
+}
+
+// CompletedAfter reports whether the run of a time after t has completed.
+func (s *State) CompletedAfter(t time.Time) bool { return s.lastCompleted().After(t) }
+
+func (s *State) lastCompleted() time.Time {
+	latest := s.Completed
+	for _, r := range s.Recent {
+		if r.Status == history.Completed.String() && r.Time.After(latest) {
+			latest = r.Time
+		}
+	}
+	return latest
 }
 
 // claim keeps backfills from running the times in (after, to].

@@ -14,6 +14,7 @@ type Env struct {
 	Now         time.Time                      // never before that of the step before, but perhaps a year later
 	Random      interface{ IntN(n int) int }   // for the IDs of orchestrations
 	NewCalendar func(*Spec) (*Calendar, error) // [NewCalendar], which may keep what it returns
+	Level7      bool                           // all nodes know the forms of [history.EditionLevel]
 }
 
 // Effects are what a step wants to happen. They must be recorded together with the state.
@@ -83,6 +84,10 @@ func (s *State) doAfter(wakeWas time.Time, env Env, change func(*step)) Effects 
 		st.unknown = err
 	}
 	err := st.attempt(func() {
+		if st.Level7 || st.Seed != "" {
+			st.makeSeed()
+			st.Completed = st.lastCompleted() // before the run leaves Recent
+		}
 		st.takeOver()
 		change(st)
 		st.noteLocalTimes()
@@ -136,6 +141,7 @@ func (st *step) proceed() {
 	for len(st.Answers) > 0 && st.Now.Sub(st.Answers[0].At) > keepAnswers {
 		st.Answers = st.Answers[1:]
 	}
+	st.expireReservations()
 	st.startWaiting()
 	if !st.Paused {
 		st.decide(decision{})

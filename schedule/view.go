@@ -31,6 +31,11 @@ type View struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
+// WillStart reports whether the schedule still needs the code of an orchestrator, perhaps after a pause.
+func (v View) WillStart() bool {
+	return v.Spec.Target.Orchestration != "" && (v.Status != Ended || v.Waiting > 0)
+}
+
 // The status of a schedule.
 const (
 	Active = "active"

@@ -587,7 +587,9 @@ type CodeUse struct {
 	// edition2 counts the open ones of edition 2.
 	Edition2 int64 `protobuf:"varint,7,opt,name=edition2,proto3" json:"edition2,omitempty"`
 	// no_edition counts those that have not begun, or whose code is not in Go. The others have edition 0 or 1.
-	NoEdition     int64 `protobuf:"varint,8,opt,name=no_edition,json=noEdition,proto3" json:"no_edition,omitempty"`
+	NoEdition int64 `protobuf:"varint,8,opt,name=no_edition,json=noEdition,proto3" json:"no_edition,omitempty"`
+	// schedules counts the schedules that will start it, also paused ones.
+	Schedules     int64 `protobuf:"varint,9,opt,name=schedules,proto3" json:"schedules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -674,6 +676,13 @@ func (x *CodeUse) GetEdition2() int64 {
 func (x *CodeUse) GetNoEdition() int64 {
 	if x != nil {
 		return x.NoEdition
+	}
+	return 0
+}
+
+func (x *CodeUse) GetSchedules() int64 {
+	if x != nil {
+		return x.Schedules
 	}
 	return 0
 }
@@ -1180,7 +1189,7 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\"\x15\n" +
 	"\x13GetCodeInUseRequest\"?\n" +
 	"\x14GetCodeInUseResponse\x12'\n" +
-	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"\xd3\x01\n" +
+	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"\xf1\x01\n" +
 	"\aCodeUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
@@ -1190,7 +1199,8 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\aworkers\x18\x06 \x01(\x05R\aworkers\x12\x1a\n" +
 	"\bedition2\x18\a \x01(\x03R\bedition2\x12\x1d\n" +
 	"\n" +
-	"no_edition\x18\b \x01(\x03R\tnoEdition\"\x14\n" +
+	"no_edition\x18\b \x01(\x03R\tnoEdition\x12\x1c\n" +
+	"\tschedules\x18\t \x01(\x03R\tschedules\"\x14\n" +
 	"\x12ListWorkersRequest\"C\n" +
 	"\x13ListWorkersResponse\x12,\n" +
 	"\aworkers\x18\x01 \x03(\v2\x12.reprise.v1.WorkerR\aworkers\"\x84\x06\n" +

@@ -59,7 +59,7 @@ func FromOverview(o history.Overview) *reprisev1.GetOverviewResponse {
 func CodeInUse(m *reprisev1.GetCodeInUseResponse) (uses []history.CodeUse) {
 	for _, u := range m.GetUses() {
 		uses = append(uses, history.CodeUse{Name: u.GetName(), Version: u.GetVersion(), Open: u.GetOpen(), Parked: u.GetParked(), AtLeast: u.GetAtLeast(), Workers: int(u.GetWorkers()),
-			Edition2: u.GetEdition2(), NoEdition: u.GetNoEdition()})
+			Edition2: u.GetEdition2(), NoEdition: u.GetNoEdition(), Schedules: u.GetSchedules()})
 	}
 	return uses
 }
@@ -69,7 +69,7 @@ func FromCodeInUse(uses []history.CodeUse) *reprisev1.GetCodeInUseResponse {
 	m := &reprisev1.GetCodeInUseResponse{}
 	for _, u := range uses {
 		m.Uses = append(m.Uses, &reprisev1.CodeUse{Name: u.Name, Version: u.Version, Open: u.Open, Parked: u.Parked, AtLeast: u.AtLeast, Workers: int32(u.Workers),
-			Edition2: u.Edition2, NoEdition: u.NoEdition})
+			Edition2: u.Edition2, NoEdition: u.NoEdition, Schedules: u.Schedules})
 	}
 	return m
 }

@@ -24,7 +24,7 @@ func TestOverviewRoundTrip(t *testing.T) {
 	if got := Overview(FromOverview(o)); !reflect.DeepEqual(got, o) {
 		t.Errorf("got %+v, want %+v", got, o)
 	}
-	uses := []history.CodeUse{{Name: "a", Version: "b", Open: 9, Parked: 1, AtLeast: true, Edition2: 3, NoEdition: 4}}
+	uses := []history.CodeUse{{Name: "a", Version: "b", Open: 9, Parked: 1, AtLeast: true, Edition2: 3, NoEdition: 4, Schedules: 2}}
 	if got := CodeInUse(FromCodeInUse(uses)); !slices.Equal(got, uses) {
 		t.Errorf("got %+v, want %+v", got, uses)
 	}

@@ -24,6 +24,7 @@ func ScheduleSpec(m *reprisev1.ScheduleSpec) schedule.Spec {
 			Input: Payload(to.GetInput()), Template: to.GetTemplate(),
 		},
 		Overlap: schedule.Overlap(m.GetOverlap()), Missed: schedule.Missed(m.GetMissed()), TooLate: scheduleDuration(m.GetTooLate()),
+		KeepLastResult: m.GetKeepLastResult(),
 	}
 }
 
@@ -39,6 +40,7 @@ func FromScheduleSpec(s schedule.Spec) *reprisev1.ScheduleSpec {
 			Input: FromPayload(s.Target.Input), Template: s.Target.Template,
 		},
 		Overlap: string(s.Overlap), Missed: string(s.Missed), TooLate: fromScheduleDuration(s.TooLate),
+		KeepLastResult: s.KeepLastResult,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -15,18 +16,22 @@ const ChangeOperation = "change"
 const WakeOperation = "wake"
 
 var (
-	entity = reprise.NewEntity[schedule.State](schedule.EntityName)
-	wake   = reprise.NewOperation[schedule.WakeUp, reprise.None](entity, WakeOperation)
-	ended  = reprise.NewOperation[reprise.Outcome, reprise.None](entity, "ended")
-	change = reprise.NewOperation[schedule.Command, reprise.None](entity, ChangeOperation)
+	entity   = reprise.NewEntity[schedule.State](schedule.EntityName)
+	wake     = reprise.NewOperation[schedule.WakeUp, reprise.None](entity, WakeOperation)
+	ended    = reprise.NewOperation[reprise.Outcome, reprise.None](entity, "ended")
+	reopened = reprise.NewOperation[schedule.Run, reprise.None](entity, schedule.ReopenedOperation)
+	change   = reprise.NewOperation[schedule.Command, reprise.None](entity, ChangeOperation)
 )
 
 // Registry returns a registry with the code of schedules.
-func Registry() *reprise.Registry {
+func Registry() *reprise.Registry { return RegistryAt(func(int) bool { return false }) }
+
+// RegistryAt is [Registry] for a node that knows whether its cluster has reached a format level.
+func RegistryAt(atLevel func(int) bool) *reprise.Registry {
 	r := reprise.NewRegistry()
 	known := &calendars{}
 	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
-		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of}
+		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of, Level7: atLevel(history.EditionLevel)}
 		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came
 			e.Delete()
@@ -38,6 +43,9 @@ func Registry() *reprise.Registry {
 	})
 	reprise.Bind(r, ended, func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Ended(env, o) })
+	})
+	reprise.Bind(r, reopened, func(e *reprise.EntityContext, s *schedule.State, again schedule.Run) (reprise.None, error) {
+		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Reopened(env, again) })
 	})
 	reprise.Bind(r, change, func(e *reprise.EntityContext, s *schedule.State, c schedule.Command) (reprise.None, error) {
 		if c.Action == schedule.Delete {

@@ -110,6 +110,9 @@ type Config struct {
 	// Archive writes ended instances to a directory before they are purged. They must be on the disk when
 	// it returns nil. It runs outside of the loop. It may be nil if no task hub has an archive.
 	Archive func(ctx context.Context, dir string, instances []InstanceRef) error
+	// LastResults returns those of the runs that retention must spare, or about which it cannot find that out. It runs
+	// outside of the loop, and may be nil.
+	LastResults func(context.Context, history.TaskHub, []CompletedRun) map[history.InstanceID]bool
 	// Hold gets the state at each cut in which the partition takes part. The loop calls it, so it
 	// must not block. Nil: nobody makes backups.
 	Hold func(HeldState)

@@ -59,7 +59,7 @@
 //   - Streams: streampublish.go, streamwrites.go, tokenwrites.go, streamreads.go, streamtails.go
 //   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, hublimits.go,
 //     space.go
-//   - Deletion: purge.go, purger.go, sweeper.go, retention.go, archives.go, expiry.go, emptyhub.go,
+//   - Deletion: purge.go, purger.go, sweeper.go, retention.go, schedules.go, archives.go, expiry.go, emptyhub.go,
 //     hubdeletion.go
 //   - Backup and restore: cuts.go, freeze.go, pause.go
 package leader

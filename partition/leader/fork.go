@@ -22,6 +22,8 @@ type ForkRequest struct {
 	// QueueAge and Writer are those of the other instance.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
+	// Scheduled is nil unless the fork belongs to a schedule.
+	Scheduled *Scheduled `msgpack:",omitempty"`
 
 	fork    *partition.Fork
 	problem error // why there is none
@@ -60,7 +62,7 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 
 // fork writes a new instance with the history of another one, and lets it run on from there.
 func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
-	ep.instances.create(in, r.fork.Started(r.Execution, ep.now))
+	ep.instances.create(in, r.Scheduled.adopt(in.ref.ID, r.fork.Started(r.Execution, ep.now)))
 	if p := in.record.Place; p != nil && ep.cfg.atLevel(history.EffectsLevel) {
 		p.Age = r.QueueAge
 	}
@@ -70,6 +72,9 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	}
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
+		return err
+	}
+	if err := ep.lanes.tellReopened(in); err != nil {
 		return err
 	}
 	ep.addTail(in, r.fork.Rows...)

@@ -27,6 +27,8 @@ type retention struct {
 	asOf     time.Time
 	nextLook time.Duration // at the earliest, by the loop's uptime
 	late     time.Time     // the earliest end that may have appeared before a place in done; zero: none
+	// spared is the earliest end of the runs that stay for their schedules. A look from askAgain on goes back to it.
+	spared, askAgain time.Time
 
 	hub     history.TaskHub
 	left    []history.Status // of hub; the walk is for the first one
@@ -81,6 +83,9 @@ func (r *retention) beginLook() {
 	if len(r.done) >= maxRemembered {
 		clear(r.done)
 	}
+	if !r.now.Before(r.askAgain) {
+		r.late, r.spared, r.askAgain = earliest(r.late, r.spared), time.Time{}, time.Time{}
+	}
 	if r.late.IsZero() {
 		return
 	}
@@ -111,7 +116,7 @@ func (r *retention) step() error {
 	}
 	if r.hub = hub; hub == "" {
 		r.looks, r.lookAt, r.stats.HubsBlocked = false, r.nextLook, r.blocked
-		r.missedBefore = r.missed
+		r.missedBefore, r.next = r.missed, earliest(r.next, r.askAgain)
 		return nil
 	}
 	for _, status := range []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated} {
@@ -127,6 +132,8 @@ type endedPage struct {
 	due   []partition.Ended
 	last  partition.Ended // that was read
 	stays time.Time       // when the first instance has ended that is not due; zero: the walk goes on
+	// spared is when the first run has ended that is due, and stays for its schedule.
+	spared time.Time
 }
 
 // walk reads the next page of the task hub.
@@ -161,10 +168,18 @@ func (r *retention) walk() {
 		return true, nil
 	}
 	r.readPage(func() error {
-		return r.purger.reader.read(func(s partition.Reader) error {
+		err := r.purger.reader.read(func(s partition.Reader) error {
 			return partition.ReadEnded(s, r.cfg.Partition, key.hub, time.Time{}, time.Time{}, page.last, add)
 		})
+		if err != nil {
+			return err
+		}
+		return r.spareLastResults(key, &page)
 	}, func() {
+		if !page.spared.IsZero() {
+			r.spared = earliest(r.spared, page.spared)
+			r.askAgain = earliest(r.askAgain, r.now.Add(min(max(stay, shortestSparing), longestSparing)))
+		}
 		if len(page.due) > 0 {
 			r.behind = later(page.due[0].Completed, restored).Add(stay)
 			if r.lookAt = trusted; trusted > r.began || settings.Archive != "" && !r.keepArchived(&page, settings.Archive) {

@@ -31,6 +31,8 @@ type RewindFindings struct {
 	Execution history.ExecutionID // that was looked at
 	Notes     history.Notes       // those that its history lacks
 	Refusal   string              // because of another instance, or of its queue
+	// Scheduled says that the schedule of the run must hear of the rewind. It needs [history.EditionLevel].
+	Scheduled bool `msgpack:",omitempty"`
 }
 
 // about returns the findings, unless the instance has run since.
@@ -75,6 +77,9 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if errors.Is(err, ErrNotRewindable) {
 		l.answer(q, StartAnswer{}, err)
 		return nil
+	}
+	if err == nil && r.Found != nil && r.Found.Scheduled {
+		err = l.lanes.tellReopened(in)
 	}
 	if err != nil {
 		return err

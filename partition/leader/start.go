@@ -37,6 +37,8 @@ type StartRequest struct {
 	// SameOrchestrator refuses the start with [ErrOtherOrchestrator] if the ID belongs to an instance with another
 	// name, whatever Reuse says. It needs [history.EditionLevel].
 	SameOrchestrator bool `msgpack:",omitempty"`
+	// Scheduled is nil unless this restarts a run of a schedule.
+	Scheduled *Scheduled `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
@@ -130,7 +132,10 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if r.Timeout > 0 {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
-	l.instances.create(in, started)
+	l.instances.create(in, r.Scheduled.adopt(in.ref.ID, started))
+	if err := l.lanes.tellReopened(in); err != nil {
+		return err
+	}
 	r.noteRestart(l, in)
 	m := l.answers.newMessage(q, started)
 	if r.ScheduledStart.After(l.now) {
@@ -142,7 +147,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if err := l.instances.post(in, m); err != nil {
 		return err
 	}
-	if running { // the entry that ends the old execution must have the new start, too
+	if running || r.Scheduled != nil { // the entry that ends the old execution, or tells the schedule, must have the new start, too
 		return l.instances.store(in)
 	}
 	return nil

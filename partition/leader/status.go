@@ -48,6 +48,8 @@ type Instance struct {
 	ToCheck []history.StepToCheck `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
 	Parked string `msgpack:",omitempty"`
+	// Edition is the one that the history records; 0: none.
+	Edition int `msgpack:",omitempty"`
 	// Restarts are the runs that restarts have replaced.
 	Restarts []history.RestartedRun `msgpack:",omitempty"`
 	// Earlier are the executions before this one whose histories are kept, oldest first. Lists leave them out.
@@ -179,7 +181,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
-		ToCheck: rec.ToCheck(), Release: rec.Release, OtherReleases: rec.OtherReleases,
+		ToCheck: rec.ToCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
@@ -35,6 +36,8 @@ type Source struct {
 	WentOnAbove func(context.Context, leader.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
+	// Schedules is asked only about a run of a schedule.
+	Schedules scheduled.Runs
 	// OnlyOldWorkers reports whether the code of an instance is only on Go workers that cannot guard it.
 	OnlyOldWorkers func(leader.Instance) bool
 }
@@ -50,6 +53,8 @@ const (
 type RewindPlan struct {
 	history.Preview
 	Found *leader.RewindFindings
+	// Reopening is what its schedule says.
+	Reopening scheduled.Reopening
 	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures guarded runs keep.
 	Reached, KeptFailed []history.InstanceID
 }
@@ -146,11 +151,26 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 	if err := t.guardAlone(ctx, f.Instance); err != nil {
 		return err
 	}
+	if err := t.askSchedule(ctx, f.Instance); err != nil {
+		return err
+	}
 	if f.Obstacle != "" {
 		t.refuse(f.Obstacle)
 	}
 	t.addRewound(f, false)
 	return nil
+}
+
+func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error {
+	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID)
+	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
+	if r.Refusal != "" {
+		t.refuse(r.Refusal, history.ObjectionOverlap)
+	}
+	if r.Overtaken != "" && !t.choice.AllowsRepeats() {
+		t.refuse(r.Overtaken, history.ObjectionLaterRun)
+	}
+	return err
 }
 
 // guardAlone refuses the guarded rewind of a child that may have been replaced. Its own guard cannot see that.

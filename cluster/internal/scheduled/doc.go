@@ -1,0 +1,2 @@
+// Package scheduled asks a schedule before something else touches its runs: retention, a rewind, a restart or a fork.
+package scheduled

@@ -1,0 +1,140 @@
+package scheduled
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+// Reopening is what a schedule says to a rewind, a restart or a fork. The zero value is that of a run without one.
+type Reopening struct {
+	// Refusal says which run it would overlap. Overtaken says that a later run may have done its work.
+	Refusal, Overtaken string
+	// Scheduled is nil if the schedule will not hear of the run.
+	Scheduled *leader.Scheduled
+
+	runs Runs
+	name string
+	as   leader.InstanceRef
+}
+
+// Check looks at the schedule of an instance that is to run again under the ID as. It changes nothing.
+func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.InstanceID) (Reopening, error) {
+	if in.Parent == nil {
+		return Reopening{}, nil
+	}
+	name, ok := schedule.NameOf(in.Parent.Instance)
+	if !ok {
+		return Reopening{}, nil
+	}
+	s, err := rs.settled(ctx, in.Ref.Hub, name, as)
+	switch {
+	case errors.Is(err, leader.ErrNotFound):
+		return Reopening{}, nil
+	case err != nil:
+		return Reopening{}, fmt.Errorf("read its schedule %q: %w", name, err)
+	case as != in.Ref.ID && !keepsLastResult(s, in.Edition):
+		return Reopening{}, nil
+	}
+	r, at := Reopening{runs: rs, name: name, as: leader.InstanceRef{Hub: in.Ref.Hub, ID: as}}, schedule.TimeOf(in.Ref.ID, in.Tags)
+	if other, found := s.Overlapped(as); found {
+		r.refuse(other.Instance)
+	}
+	if keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow && s.CompletedAfter(at) {
+		r.Overtaken = fmt.Sprintf("a later run of its schedule %q has completed, and may have done its work; add --allow-repeats if it has not", name)
+	}
+	if rs.AtLevel(history.EditionLevel) {
+		r.Scheduled = &leader.Scheduled{Parent: in.Parent, Time: at}
+	}
+	return r, nil
+}
+
+// settled reads a schedule. If the run in the way has just ended, it waits until the schedule knows that.
+func (rs Runs) settled(ctx context.Context, hub history.TaskHub, name string, as history.InstanceID) (*schedule.State, error) {
+	for pause := 5 * time.Millisecond; ; pause *= 2 {
+		s, err := rs.Read(ctx, hub, name)
+		if err != nil {
+			return nil, err
+		}
+		other, found := s.Overlapped(as)
+		if !found || other.Reserved() || pause > patience {
+			return s, nil
+		}
+		switch in, err := rs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: hub, ID: other.Instance}}); {
+		case errors.Is(err, leader.ErrNotFound), err == nil && !in.Status.Ended():
+			return s, nil
+		case err != nil:
+			return nil, err
+		case !chans.Sleep(ctx, pause):
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (r *Reopening) refuse(other history.InstanceID) {
+	r.Refusal = fmt.Sprintf("it would overlap %q, which its schedule %q does not allow; try again when that run has ended", other, r.name)
+}
+
+// Do calls send while the schedule starts no other run. It also calls it with a Refusal, which it may have set just
+// now: only the leader knows whether it has done an earlier copy of the request.
+func (r *Reopening) Do(ctx context.Context, who leader.RequestIdentity, send func() error) error {
+	if r.Scheduled == nil || r.Refusal != "" {
+		return send()
+	}
+	if open, err := r.isOpen(ctx); err != nil {
+		return err
+	} else if open { // the request is repeated, or will be refused
+		return send()
+	}
+	a, err := r.tell(ctx, who, schedule.Reserve)
+	if err != nil {
+		return fmt.Errorf("ask its schedule %q: %w", r.name, err)
+	}
+	if a.Instance != "" {
+		r.refuse(a.Instance)
+		return send()
+	}
+	if err = send(); ctx.Err() == nil && !errors.Is(err, rpc.ErrUnavailable) { // otherwise it may still take effect
+		r.unreserve(ctx, who)
+	}
+	return err
+}
+
+// unreserve ends a reservation that no run has used.
+func (r *Reopening) unreserve(ctx context.Context, who leader.RequestIdentity) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	open, err := r.isOpen(ctx)
+	if err == nil && !open {
+		_, err = r.tell(ctx, who, schedule.Unreserve)
+	}
+	if err != nil {
+		r.runs.Log.Warn("could not release a schedule, so its next run may wait for ten minutes", "taskhub", string(r.as.Hub), "schedule", r.name, "error", err)
+	}
+}
+
+func (r *Reopening) isOpen(ctx context.Context) (bool, error) {
+	in, err := r.runs.Status(ctx, leader.StatusRequest{Instance: r.as})
+	if errors.Is(err, leader.ErrNotFound) {
+		return false, nil
+	}
+	return !in.Status.Ended(), err
+}
+
+// tell has an identity of its own, because each copy of the operator's request needs a reservation.
+func (r *Reopening) tell(ctx context.Context, who leader.RequestIdentity, action schedule.Action) (schedule.Answer, error) {
+	c := schedule.Command{Action: action, Run: schedule.Run{Time: r.Scheduled.Time, Instance: r.as.ID}}
+	a, err := r.runs.Change(ctx, r.as.Hub, r.name, c, leader.RequestIdentity{ID: rand.Text(), Sent: time.Now(), ByActivity: who.ByActivity})
+	if errors.Is(err, leader.ErrNotFound) { // it was deleted meanwhile
+		return schedule.Answer{}, nil
+	}
+	return a, err
+}

@@ -1,0 +1,56 @@
+package scheduled
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+// Runs is what this package needs of a node. Each call returns [leader.ErrNotFound] for what does not exist.
+type Runs struct {
+	Read    func(context.Context, history.TaskHub, string) (*schedule.State, error)
+	Change  func(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
+	Status  func(context.Context, leader.StatusRequest) (leader.Instance, error)
+	AtLevel func(int) bool
+	Log     *slog.Logger
+}
+
+// patience bounds the waits that are not worth a failure.
+const patience = 5 * time.Second
+
+// keepsLastResult reports whether later runs may build on the result of a run of this edition.
+func keepsLastResult(s *schedule.State, edition int) bool {
+	return edition >= 2 || s.Spec.KeepLastResult
+}
+
+// LastResults implements [leader.Config].LastResults.
+func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []leader.CompletedRun) map[history.InstanceID]bool {
+	bySchedule := make(map[string][]leader.CompletedRun)
+	for _, r := range due {
+		bySchedule[r.Schedule] = append(bySchedule[r.Schedule], r)
+	}
+	brief, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	needed := make(map[history.InstanceID]bool)
+	var failed error
+	for name, runs := range bySchedule {
+		s, err := rs.Read(brief, hub, name)
+		if errors.Is(err, leader.ErrNotFound) {
+			continue
+		}
+		failed = cmp.Or(failed, err)
+		for _, r := range runs {
+			needed[r.ID] = err != nil || keepsLastResult(s, r.Edition) && !s.CompletedAfter(r.Time)
+		}
+	}
+	if failed != nil && ctx.Err() == nil {
+		rs.Log.Warn("could not read a schedule, so retention kept its runs for now", "taskhub", string(hub), "error", failed)
+	}
+	return needed
+}

@@ -1,0 +1,93 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A rewind, a restart or a fork reopens a time. The node first reserves a place among [State].Running, so that no other
+// run starts meanwhile. The entry that reopens the run also tells the schedule, on the lane that its ends take.
+// All of this needs [history.EditionLevel].
+
+// ReopenedOperation is the operation of the entity that calls [State.Reopened]. Its input is a [Run].
+const ReopenedOperation = "reopened"
+
+// reservedFor is how long a reservation lasts if its node has crashed. Leaders refuse a request that is older.
+const reservedFor = 10 * time.Minute
+
+// Reserved reports whether one of [State].Running is only about to be reopened.
+func (r Run) Reserved() bool { return r.Status == history.Pending.String() }
+
+// Overlapped returns a run beside which the instance must not be reopened, or false.
+func (s *State) Overlapped(id history.InstanceID) (Run, bool) {
+	i := slices.IndexFunc(s.Running, func(r Run) bool { return r.Instance != id })
+	if i < 0 || s.mayOverlap() && len(s.Running) < maxRunning {
+		return Run{}, false
+	}
+	return s.Running[i], true
+}
+
+func (st *step) reserve(r Run, a *Answer) {
+	if other, found := st.Overlapped(r.Instance); found {
+		a.Instance = other.Instance
+		return
+	}
+	r.Canceled = st.unreserve(r.Instance).Canceled
+	r.Began, r.Status = st.Now, history.Pending.String()
+	st.Running = append(st.Running, r)
+}
+
+// unreserve ends the reservation of an instance, and returns it; zero if there is none.
+func (st *step) unreserve(id history.InstanceID) (was Run) {
+	if i := slices.IndexFunc(st.Running, func(r Run) bool { return r.Instance == id && r.Reserved() }); i >= 0 {
+		was = st.Running[i]
+		st.Running = slices.Delete(st.Running, i, i+1)
+	}
+	return was
+}
+
+// Reopened is called when an orchestration runs for a time that has had its run. r has the time and the instance.
+func (s *State) Reopened(env Env, r Run) Effects {
+	if !s.Exists() {
+		return Effects{}
+	}
+	return s.do(env, func(st *step) {
+		if r.Canceled = st.unreserve(r.Instance).Canceled; r.Canceled { // the first request may have come too early
+			st.effects.Cancel = append(st.effects.Cancel, r.Instance)
+		}
+		r.Began, r.Status = st.Now, history.Running.String()
+		if i := indexOf(st.Recent, r.Instance); i < 0 {
+			st.Started++
+		} else {
+			if st.Recent[i].failed() {
+				st.Failed--
+			}
+			r.Cause = st.Recent[i].Cause
+			st.Recent = slices.Delete(st.Recent, i, i+1)
+		}
+		st.Running = append(st.Running, r)
+	})
+}
+
+// expireReservations ends those that are over, and asks for a wake-up for the others.
+func (st *step) expireReservations() {
+	for i := len(st.Running) - 1; i >= 0; i-- {
+		r := &st.Running[i]
+		if !r.Reserved() {
+			continue
+		}
+		if st.Now.Sub(r.Began) > reservedFor+missedAfter { // after an outage, the news of the run may be late, too
+			r.Began = st.Now
+		}
+		if end := r.Began.Add(reservedFor); end.After(st.Now) {
+			st.wakeAt(end)
+		} else {
+			st.Running = slices.Delete(st.Running, i, i+1)
+		}
+	}
+}
+
+// onlyReserved reports whether a reservation is all that keeps a time from running. That skips no time.
+func (st *step) onlyReserved() bool { return len(st.Running) == 1 && st.Running[0].Reserved() }

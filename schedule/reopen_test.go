@@ -1,0 +1,88 @@
+package schedule
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// failedAtTen returns a schedule at 12:15 whose first run has failed.
+func failedAtTen(t *testing.T, policy Overlap) (*board, Run) {
+	b := newBoard(t, func(s *Spec) { s.Overlap = policy })
+	b.env.Level7 = true
+	b.until("12:15")
+	b.end(history.Outcome{Status: history.Failed})
+	return b, Run{Time: b.s.Recent[0].Time, Instance: b.s.Recent[0].Instance}
+}
+
+func TestUnusedReservationOnlyDelays(t *testing.T) {
+	b, run := failedAtTen(t, Skip)
+	b.change(Command{Action: Reserve, Run: run})
+	b.until("12:24")
+	b.want("12:10", "")
+	b.until("12:25")
+	b.want("12:10 12:20", "")
+	if a := b.change(Command{Action: Reserve, Run: run}); a.Instance != b.s.Running[0].Instance || len(b.s.Running) != 1 {
+		t.Errorf("a reservation beside the next run: %+v, %+v", a, b.s.Running)
+	}
+}
+
+func TestReservationOutlastsAnOutage(t *testing.T) {
+	b, run := failedAtTen(t, Cancel)
+	b.change(Command{Action: Reserve, Run: run})
+	b.env.Now = noon.Add(65 * time.Minute)
+	b.until("13:11")
+	b.change(Command{Action: Trigger})
+	b.ends = nil // the run may have missed that request
+	b.note(b.s.Reopened(b.env, run))
+	if len(b.began) != 1 || !slices.Equal(b.ends, []history.InstanceID{run.Instance}) {
+		t.Errorf("started %v, canceled %v", b.began, b.ends)
+	}
+}
+
+func TestReservationOvertakesTheEnd(t *testing.T) {
+	b := newBoard(t, func(*Spec) {})
+	b.until("12:19")
+	run := Run{Time: b.s.Running[0].Time, Instance: b.s.Running[0].Instance}
+	b.change(Command{Action: Reserve, Run: run})
+	b.end(history.Outcome{Status: history.Failed})
+	b.until("12:21")
+	b.note(b.s.Reopened(b.env, run))
+	b.want("12:10", "")
+	b.end(completed)
+	b.want("12:10 12:20", "")
+	if b.s.Started != 2 || b.s.Failed != 0 {
+		t.Errorf("%d started, %d failed", b.s.Started, b.s.Failed)
+	}
+}
+
+func TestIDsFollowFromTheSeed(t *testing.T) {
+	next := func(s State, random uint64) history.InstanceID {
+		env := Env{Now: noon.Add(10 * time.Minute), Random: rand.New(rand.NewPCG(random, 0)), NewCalendar: NewCalendar, Level7: true}
+		if !s.Exists() {
+			s.Change(env, "n", Command{Request: "1", Action: Create, Spec: &Spec{Name: "n", Cron: "*/10 * * * *", Target: Target{Orchestration: "R"}}})
+			env.Now = s.WakeAt
+		}
+		return s.Woken(env, s.WakeNumber).Start[0].Instance
+	}
+	if a, b := next(State{}, 1), next(State{}, 2); a == b {
+		t.Errorf("two schedules with the same name and times have both started %s", a)
+	}
+	old := newBoard(t, func(*Spec) {}).s
+	if a, b := next(old, 1), next(old, 2); a != b || old.Seed != "" {
+		t.Errorf("a schedule from below level 7 with the seed %q has started %s, and after a restore %s", old.Seed, a, b)
+	}
+}
+
+func TestTakenIDIsNotTriedAgain(t *testing.T) {
+	b, _ := failedAtTen(t, Skip)
+	b.until("12:20")
+	taken := b.s.Running[0].Instance
+	b.end(history.Outcome{Status: history.Failed, Failure: &history.Failure{Type: history.FailureExists}})
+	if r := b.s.Running[0]; r.Instance == taken || !TimeOf(r.Instance, nil).Equal(r.Time) {
+		t.Errorf("after %s was taken: %+v", taken, r)
+	}
+}
