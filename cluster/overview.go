@@ -113,7 +113,7 @@ func (n *Node) addHolder(ctx context.Context, hub history.TaskHub, t *history.Tr
 	return nil
 }
 
-// CodeInUse counts the open orchestrations of a task hub by name and version, and sorts them so. Errors: as
+// CodeInUse counts the open orchestrations and the schedules of a task hub by name and version, and sorts them so. Errors: as
 // for [Node.Instances].
 func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error) {
 	answers, err := sampleAll(ctx, n, route.CodeInUse, hub, codeRecords)
@@ -126,6 +126,13 @@ func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.Co
 			return nil, fmt.Errorf("%w to end: it still looks for the orchestrations of the older release; try again in a few minutes", ErrNeedsUpgrade)
 		}
 		parts = append(parts, a.Uses...)
+	}
+	starts, err := n.startingSchedules(ctx, hub)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range starts {
+		parts = append(parts, history.CodeUse{Name: s.Orchestration, Version: s.Version, Schedules: 1})
 	}
 	uses := sumCodeUses(parts, slices.Concat(n.members.Versions(), n.code.Versions(), n.goWorkerVersions(hub)))
 	for i, u := range uses {
@@ -157,6 +164,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 		sum := &sums[len(sums)-1]
 		sum.Open += u.Open
 		sum.Parked += u.Parked
+		sum.Schedules += u.Schedules
 		sum.Edition2 += u.Edition2
 		sum.NoEdition += u.NoEdition
 	}

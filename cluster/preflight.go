@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
@@ -20,6 +21,7 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // The pauses of preflight.
@@ -158,6 +160,9 @@ func (p *preflight) fail(name string, report replay.Report) {
 		reason = fmt.Sprintf("it cannot decode %d of its states", report.WouldPark)
 		message = "preflight failed, so this node does not run the entity"
 	}
+	if _, ok := schedule.NameOf(report.Mismatches[0].Example); ok {
+		reason = rollout.LacksScheduledVersion
+	}
 	if e, ok := errors.AsType[*history.NondeterminismError](report.Mismatches[0].Err); ok {
 		reason += ", at " + e.Site
 	}
@@ -178,7 +183,7 @@ func (p *preflight) stopChecking(name string) {
 	p.left = slices.DeleteFunc(p.left, func(other string) bool { return other == name })
 }
 
-// allHubs implements [replay.Source] and [replay.StateSource] for all task hubs.
+// allHubs implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for all task hubs.
 type allHubs struct {
 	node *Node
 	hubs []TaskHub
@@ -247,6 +252,19 @@ func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[hist
 			req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
 		}
 	}
+}
+
+func (s allHubs) Schedules(ctx context.Context) (_ map[history.TaskHub][]schedule.Start, err error) {
+	all := make(map[history.TaskHub][]schedule.Start)
+	for _, hub := range s.hubs {
+		if hub.Name == "" { // no task hub, but the default settings
+			continue
+		}
+		if all[hub.Name], err = s.node.startingSchedules(ctx, hub.Name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 func (s allHubs) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {

@@ -243,3 +243,21 @@ func (n *Node) Schedules(ctx context.Context, hub history.TaskHub, cursor string
 	}
 	return all, list.Token, nil
 }
+
+// startingSchedules returns the schedules of a task hub that will start orchestrations, as [schedule.View.Start] does.
+func (n *Node) startingSchedules(ctx context.Context, hub history.TaskHub) (all []schedule.Start, _ error) {
+	for cursor := ""; ; {
+		page, next, err := n.Schedules(ctx, hub, cursor, maxEntitiesPage)
+		if err != nil {
+			return nil, fmt.Errorf("list the schedules: %w", err)
+		}
+		for _, v := range page {
+			if start, ok := v.Start(); ok {
+				all = append(all, start)
+			}
+		}
+		if cursor = next; cursor == "" {
+			return all, nil
+		}
+	}
+}

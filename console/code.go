@@ -79,7 +79,7 @@ func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Nod
 		k := key{use.Name, use.Version}
 		all[k] = binding{CodeUse: use, Nodes: all[k].Nodes}
 		// Nodes list a name also if they bind only versions of it.
-		shared[use.Name] = shared[use.Name] || use.Open > use.Parked && (use.Version == "" || all[k].Nodes == nil)
+		shared[use.Name] = shared[use.Name] || use.Open+use.Schedules > use.Parked && (use.Version == "" || all[k].Nodes == nil)
 		uncounted[use.Name] = uncounted[use.Name] || use.AtLeast
 	}
 	rows := slices.SortedFunc(maps.Values(all), compareBindings)

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // ErrMismatch says that the program would park open instances or entities.
@@ -49,6 +50,9 @@ func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (rep
 
 // hintFor says how a program can be made to fit.
 func hintFor(m replay.Mismatch) string {
+	if name, ok := schedule.NameOf(m.Example); ok {
+		return fmt.Sprintf("keep version %q, or first give schedule %q another one with: reprise schedule create --replace", m.Version, name)
+	}
 	switch why := reason.Of(m.Err); {
 	case why.Code == reason.UnknownField:
 		return fmt.Sprintf("keep the field %q, or, if it may be dropped, add this line to its struct: _ struct{} `reprise:%q`", why.Subject, "ignore="+why.Subject)
@@ -59,7 +63,7 @@ func hintFor(m replay.Mismatch) string {
 }
 
 // Command does [Run] for the cluster at the comma-separated addresses, and prints the report. It also names
-// the orchestrators with open instances that the registry does not bind. Let the process fail if it returns
+// the orchestrators with open instances or schedules that the registry does not bind. Let the process fail if it returns
 // an error.
 func Command(ctx context.Context, out io.Writer, addresses string, registry *reprise.Registry, opts ...client.Option) (err error) {
 	c, err := client.Dial(strings.Fields(strings.ReplaceAll(addresses, ",", " ")), opts...)
@@ -68,6 +72,10 @@ func Command(ctx context.Context, out io.Writer, addresses string, registry *rep
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	open, err := c.CountBy(ctx, replay.Open(""), client.ByName)
+	if err != nil {
+		return err
+	}
+	starts, err := source{c}.Schedules(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,11 +89,17 @@ func Command(ctx context.Context, out io.Writer, addresses string, registry *rep
 			lines = append(lines, fmt.Sprintf("Not checked: %s (%d open). This program does not bind it, so another one must.", name, open[name]))
 		}
 	}
+	for _, s := range starts[c.TaskHubName()] {
+		if open[s.Orchestration] == 0 && !slices.Contains(bound, s.Orchestration) {
+			lines = append(lines, fmt.Sprintf("Not checked: %s (schedule %q starts it). This program does not bind it, so another one must.", s.Orchestration, s.Schedule))
+			bound = append(bound, s.Orchestration) // one line is enough
+		}
+	}
 	_, printErr := fmt.Fprintln(out, strings.Join(lines, "\n"))
 	return errors.Join(err, printErr)
 }
 
-// source implements [replay.Source] and [replay.StateSource] for the task hub of a client.
+// source implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for the task hub of a client.
 type source struct{ client *client.Client }
 
 func (s source) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
@@ -110,6 +124,19 @@ func (s source) History(ctx context.Context, in replay.Instance) iter.Seq2[histo
 			}
 		}
 	}
+}
+
+func (s source) Schedules(ctx context.Context) (map[history.TaskHub][]schedule.Start, error) {
+	var all []schedule.Start
+	for v, err := range s.client.Schedules().List(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if start, ok := v.Start(); ok {
+			all = append(all, start)
+		}
+	}
+	return map[history.TaskHub][]schedule.Start{s.client.TaskHubName(): all}, nil
 }
 
 func (s source) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {

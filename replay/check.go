@@ -48,9 +48,9 @@ const (
 )
 
 // Check replays all open instances of the named orchestrators. An error means that it could not read all of
-// them.
+// them. With a [ScheduleSource], it also checks the versions that schedules name.
 func Check(ctx context.Context, source Source, registry *reprise.Registry, names ...string) (Report, error) {
-	c := &check{source: source, registry: registry}
+	c := &check{source: WithSchedules(source), registry: registry}
 	for _, name := range names {
 		// Stuck code ends only the check of its name: each further instance might leak a goroutine.
 		if err := c.checkName(ctx, name); err != nil && !errors.Is(err, ErrStuck) {
@@ -121,7 +121,12 @@ func (c *check) checkInstance(ctx context.Context, in Instance) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.report.Instances++
+	if in.Instance.IsEntity() {
+		c.report.Schedules++
+		m.key = "schedules"
+	} else {
+		c.report.Instances++
+	}
 	if err != nil {
 		c.report.add(m)
 	} else if cause.State == history.CodePanicked {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // Report says which open instances and entities do not fit a program.
@@ -16,7 +17,9 @@ type Report struct {
 	Instances int
 	// Entities is how many states of entities were decoded.
 	Entities int
-	// WouldPark is how many of both the program cannot continue, without those that are parked already.
+	// Schedules is how many were checked, because they name a version.
+	Schedules int
+	// WouldPark is how many of all these the program cannot continue, without those that are parked already.
 	// If it is 0, the program makes nothing worse.
 	WouldPark int
 	// Skipped is how many more were not replayed, because they are parked with code that did not return.
@@ -93,13 +96,16 @@ func (r Report) String() string {
 	if r.Entities > 0 {
 		fmt.Fprintf(&text, ", and checked the state of %s", entities(r.Entities))
 	}
+	if r.Schedules > 0 {
+		fmt.Fprintf(&text, ", and checked the version of %s", schedules(r.Schedules))
+	}
 	text.WriteString(". ")
 	switch {
 	case r.WouldPark > 0:
 		fmt.Fprintf(&text, "This program would park %d of them.", r.WouldPark)
 	case len(r.Mismatches) > 0:
 		text.WriteString("This program fits all that are not parked already.")
-	case r.Instances+r.Entities == 0:
+	case r.Instances+r.Entities+r.Schedules == 0:
 		text.WriteString("There is nothing that this program could park.")
 	default:
 		text.WriteString("This program fits all of them.")
@@ -122,11 +128,13 @@ func (m Mismatch) String() string {
 	if m.Parked {
 		fate = "would stay parked"
 	}
-	count := openInstances(m.Instances)
-	if m.Example.IsEntity() {
+	count, example := openInstances(m.Instances), string(m.Example)
+	if of, ok := schedule.NameOf(m.Example); ok {
+		count, example = "the runs of "+schedules(m.Instances), of
+	} else if m.Example.IsEntity() {
 		count = entities(m.Instances)
 	}
-	text := fmt.Sprintf("%s: %s %s, for example %s", name, count, fate, m.Example)
+	text := fmt.Sprintf("%s: %s %s, for example %s", name, count, fate, example)
 	if m.TaskHub != history.DefaultTaskHub {
 		text += " in task hub " + string(m.TaskHub)
 	}
@@ -143,6 +151,13 @@ func openInstances(n int) string {
 		return "1 open instance"
 	}
 	return fmt.Sprintf("%d open instances", n)
+}
+
+func schedules(n int) string {
+	if n == 1 {
+		return "1 schedule"
+	}
+	return fmt.Sprintf("%d schedules", n)
 }
 
 func entities(n int) string {

@@ -31,9 +31,13 @@ type View struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// WillStart reports whether the schedule still needs the code of an orchestrator, perhaps after a pause.
-func (v View) WillStart() bool {
-	return v.Spec.Target.Orchestration != "" && (v.Status != Ended || v.Waiting > 0)
+// Start names the code that a schedule needs.
+type Start struct{ Schedule, Orchestration, Version string }
+
+// Start returns what the schedule will start, perhaps after a pause. It returns false if it signals, or has ended.
+func (v View) Start() (Start, bool) {
+	to := v.Spec.Target
+	return Start{v.Spec.Name, to.Orchestration, to.Version}, to.Orchestration != "" && (v.Status != Ended || v.Waiting > 0)
 }
 
 // The status of a schedule.

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 const (
@@ -31,6 +32,9 @@ const (
 	maxErrorBytes  = 2048
 	maxSiteBytes   = 200
 )
+
+// LacksScheduledVersion is a reason to withhold an orchestrator.
+const LacksScheduledVersion = "it lacks a version that a schedule starts"
 
 // nameCheck has a worker check the instances of one name. It judges them as [replay.Check] does.
 type nameCheck struct {
@@ -67,7 +71,7 @@ func (c *nameCheck) checkHistories(ctx context.Context, name string) error {
 	}
 	group.Go(func() error {
 		defer close(instances)
-		for in, err := range c.source.List(ctx, replay.Open(name)) {
+		for in, err := range replay.WithSchedules(c.source).List(ctx, replay.Open(name)) {
 			if err != nil {
 				return err
 			}
@@ -129,7 +133,7 @@ func (c *nameCheck) play(ctx context.Context, slot int, in *replay.Instance) (m 
 		events, bytes, first = nil, 0, false
 		return call[workerwire.Misfit](ctx, c.cfg, c.worker, workerwire.CallReplay, piece)
 	}
-	for e, err := range c.source.History(ctx, *in) {
+	for e, err := range replay.WithSchedules(c.source).History(ctx, *in) {
 		if err == nil && e.Body.Kind() == history.KindOrchestratorStarted && (bytes >= pieceBytes || len(events) >= pieceItems) {
 			m, err = send(false)
 		}
@@ -250,6 +254,11 @@ func (f *findings) verdict(name string) workerwire.Verdict {
 	reason := fmt.Sprintf("it would park %d of its open instances", f.instances)
 	if strings.HasPrefix(name, "@") {
 		reason = fmt.Sprintf("it cannot decode %d of its states", f.instances)
+	}
+	for _, d := range f.differences {
+		if _, ok := schedule.NameOf(d.Example); ok {
+			reason = LacksScheduledVersion
+		}
 	}
 	if site := slices.Max(f.sites); site != "" { // the same one each time
 		reason += ", at " + site

@@ -22,7 +22,8 @@ func CodeCommand(p *cli.Program) *cobra.Command {
 		Long: `Count the orchestrations of the task hub that have not ended, by name and version.
 PARKED counts those of them that wait for code. WORKERS counts the connected workers
 that run them, if there are any. EDITIONS says which editions have open runs; it
-appears once a run has edition 2.
+appears once a run has edition 2. SCHEDULES counts the schedules that will start it,
+if there are any.
 
 If a name has too many instances to read each, its counts begin with "at least". Then
 it may also have versions that are not shown.`,
@@ -60,6 +61,10 @@ func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
 	if withEditions {
 		header += "\tEDITIONS"
 	}
+	withSchedules := slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Schedules > 0 })
+	if withSchedules {
+		header += "\tSCHEDULES"
+	}
 	cli.Printf(w, "%s\n", header)
 	for _, u := range uses {
 		cli.Printf(w, "%s\t%s\t%s\t%s", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
@@ -68,6 +73,9 @@ func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
 		}
 		if withEditions {
 			cli.Printf(w, "\t%s", cmp.Or(u.Editions(), "-"))
+		}
+		if withSchedules {
+			cli.Printf(w, "\t%d", u.Schedules)
 		}
 		cli.Printf(w, "\n")
 	}

@@ -8,6 +8,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+func TestCodeShowsSchedules(t *testing.T) {
+	var out strings.Builder
+	err := printCodeUses(&cli.Program{Stdout: &out}, []history.CodeUse{{Name: "a", Version: "1", Schedules: 2}})
+	if want := "NAME  VERSION  OPEN  PARKED  SCHEDULES\na     1        0     0       2\n"; err != nil || out.String() != want {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
 func TestCodeShowsEditions(t *testing.T) {
 	var out strings.Builder
 	err := printCodeUses(&cli.Program{Stdout: &out}, []history.CodeUse{
