@@ -10,11 +10,14 @@ import (
 )
 
 // Inputs describes the input types of the bound activities and orchestrators. By them, nodes keep a call away from
-// code that would drop a field of its input.
+// code that would drop a field of its input. It also describes the events and updates that the process has declared.
 func (r *Registry) Inputs() history.Inputs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return history.Inputs{Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators), Checked: r.recommended}
+	return history.Inputs{
+		Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators),
+		Messages: declaredMessages.Describe(), Checked: r.recommended,
+	}
 }
 
 func describeInput(r *Registry, in reflect.Type) string {

@@ -130,7 +130,7 @@ var table = []row{
 	{code: NoKey, texts: []string{"the payload key is missing"}, person: true,
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 	{code: UnknownField, texts: []string{`*the code would drop the field "%s"`}, title: "%s waits for code that knows a field", person: true, advice: []Advice{
-		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself"},
+		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself, unless a canary keeps it with its release: then end the canary"},
 		{Text: "If the field may be dropped, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
 	}},
 
