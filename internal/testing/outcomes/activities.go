@@ -148,7 +148,7 @@ func (c code) bindActivities(r *reprise.Registry) {
 // begin writes down a request to a service. It returns nil if the process is dead.
 func (c code) begin(ctx context.Context, in call, undo bool) *request {
 	o := c.order(in.Path)
-	q := request{call: in, undo: undo, host: c.process.host.name}
+	q := request{call: in, undo: undo, host: c.process.host.name, release: c.process.release}
 	if o.steps[in.Path].Do != Check { // a local activity that never asks for its key takes another way
 		a := reprise.Attempt(ctx)
 		q.key, q.instance, q.attempt = a.Key, a.Instance, a.Number

@@ -35,6 +35,7 @@ type sight struct {
 	Ended    int       `json:",omitempty"` // counts the steps of an execution as the code leaves them, from 1
 	Unseen   bool      `json:",omitempty"` // the code has not awaited its future
 	Canceled bool      `json:",omitempty"` // its scope was, at its end
+	Release  release   `json:",omitempty"` // of the code
 }
 
 // open reports whether the report lacks the outcome of a step of the interpreter.
@@ -96,6 +97,7 @@ func (s *sight) mayHaveActed() bool {
 type evidence struct {
 	program      Program
 	steps        tree
+	canary       bool
 	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
 	repairs      []Feature

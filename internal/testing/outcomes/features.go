@@ -114,6 +114,7 @@ const (
 	Ballot    Feature = "Ballot"    // a careless loop over messages of several names, with a deadline
 	Transfers Feature = "Transfers" // runs that contend for locks
 	Rush      Feature = "Rush"      // more calls than a limiter grants
+	Billing   Feature = "Billing"   // the runs of a schedule that allows no overlap
 	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
 	Session Feature = "Session"
 )
@@ -149,6 +150,13 @@ const (
 	Purged   Feature = "Purged"   // its run is purged at the end; in a chat, the run before it
 )
 
+// Options of the times of a schedule: what its operator does just after one.
+const (
+	Mended     Feature = "Mended"     // rewinds the runs that have failed
+	Backfilled Feature = "Backfilled" // asks for a time from before the schedule
+	Early      Feature = "Early"      // does that just before it instead
+)
+
 // Options of whole scenes. A scene can also have a sender for all steps, and a chat can be Queued, or Continue.
 const (
 	Lingers        Feature = "Lingers" // the last turn is slow before it looks for events
@@ -162,6 +170,7 @@ const (
 	Untidy         Feature = "Untidy" // the loop does not cancel the waits that have lost
 	Racing         Feature = "Racing" // it uses Race instead of First
 	Bursts         Feature = "Bursts"
+	CatchesUp      Feature = "CatchesUp" // the schedule runs all missed times
 	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
 
@@ -342,6 +351,9 @@ var catalog = []struct {
 	{guarded: true, role: asOption, percent: 35, all: features{Revised, DownTwice}, on: services},
 	{guarded: true, role: asOption, percent: 40, all: features{Tardy}, on: features{Event}},
 	{guarded: true, role: asOption, percent: 20, all: features{Swept}, on: features{Child}},
+
+	{role: asScene, percent: 35, all: features{Billing}},
+	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -355,6 +367,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
 	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},
 	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
+	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, CatchesUp, Restart}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

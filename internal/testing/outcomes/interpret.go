@@ -172,7 +172,9 @@ func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
 	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
-	saw.end(err)
+	if saw.end(err); f.trial.canary {
+		saw.Release = f.process.release
+	}
 }
 
 // checkRelease is called after a step has succeeded. If that was an activity, the execution has a recorded turn.

@@ -82,7 +82,14 @@ const (
 	runsEnd         Rule = "each run ends"
 	stopWaits       Rule = "a planned stop waits for the functions of activities"
 	callsSucceed    Rule = "a patient caller gets an answer"
-	releaseStays    Rule = "during a canary, a run stays with its release"
+)
+
+// Schedules and canaries.
+const (
+	runsTakeTurns Rule = "the runs of a schedule do not overlap, also after a rewind"
+	lastIsLatest  Rule = "the last result is that of the latest scheduled time"
+	attemptStays  Rule = "during a canary, an attempt has the release of its run"
+	releaseStays  Rule = "during a canary, a run stays with its release"
 )
 
 // judge applies the rules to the present life of a program.
@@ -94,6 +101,7 @@ type judge struct {
 // judge complains of causes before their consequences.
 func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j := judge{e, complain}
+	j.attemptReleases()
 	j.keys()
 	j.repetitions()
 	j.unrepeatables()

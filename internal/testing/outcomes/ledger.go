@@ -22,6 +22,7 @@ type request struct {
 	key      string
 	instance reprise.InstanceID
 	host     string
+	release  release
 	number   int // among the requests for its step, from 1
 	attempt  int // as the cluster counts them
 	life     int // the number of repairs before it

@@ -101,6 +101,13 @@ var bugs = []plantedBug{
 		"(*history.EntityLockRequested); ok &&", "(*history.EntityLockRequested); ok && !BUG &&", []Rule{lockIsExclusive}, features{Guarded, Edition2}},
 	{resendsCall, "partition/internal/rewind/objections.go",
 		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, Edition1}},
+
+	{"a rewind overlooks the other runs of its schedule", "schedule/reopen.go",
+		"if i < 0 || s.mayOverlap()", "if BUG || i < 0 || s.mayOverlap()", []Rule{runsTakeTurns}, features{Billing}},
+	{"the last result is that of the newest run", "client/schedules.go",
+		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},
+	{"a rewound activity leaves the release of its run", "partition/leader/activities.go",
+		"a.row.Caller() == 0 &&", "!BUG && a.row.Caller() == 0 &&", []Rule{attemptStays}, features{Workers, Canary, Guarded}},
 }
 
 const (

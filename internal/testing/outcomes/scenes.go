@@ -61,6 +61,7 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, ballot, reprise.NoOutput(c.ballot))
 	reprise.Bind(r, transfer, reprise.NoOutput(c.transfer))
 	reprise.Bind(r, rush, reprise.NoOutput(c.rush))
+	reprise.Bind(r, billing, c.bill)
 	reprise.Bind(r, write, c.write)
 	reprise.Bind(r, holder, hold)
 	reprise.Bind(r, courier, func(o *reprise.Orchestration, paths []string) (none, error) {
@@ -85,7 +86,7 @@ func (o *order) play(e *evidence) {
 	defer cancel()
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
-		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush,
+		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush, Billing: o.playBilling,
 	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)

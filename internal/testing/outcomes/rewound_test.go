@@ -1,0 +1,29 @@
+//go:build long
+
+package outcomes
+
+import (
+	"slices"
+	"testing"
+)
+
+// TestRewindsInSchedulesAndCanaries has what few of the fixed seeds meet. Each program runs often enough to get both releases.
+func TestRewindsInSchedulesAndCanaries(t *testing.T) {
+	programs := []Program{
+		{Scene: Billing, With: features{Belated}, Steps: []Step{step(Start, Down), step(Start, Mended), step(Start, Backfilled)}},
+		{Scene: Billing, With: features{Belated}, Steps: []Step{step(Start, Down), step(Start, Mended, Early)}},
+		repaired(Rewind, pay(), pay(Down)),
+		repaired(Rewind, Step{Do: Child, With: features{NoUndo}, Steps: []Step{pay(Down, Retry)}}),
+	}
+	for _, edition := range (features{Edition1, Edition2}) {
+		c := Case{With: features{edition, Workers, Canary}, Programs: slices.Repeat(programs, 5)}
+		for i := range c.Programs {
+			c.Programs[i].Number = i
+		}
+		for i, met := range check(t, c).Met {
+			if !slices.Contains(met, Rewind) {
+				t.Errorf("with %s, nothing was rewound in %v", edition, c.Programs[i])
+			}
+		}
+	}
+}
