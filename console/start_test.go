@@ -81,6 +81,8 @@ func TestStartFormWithEvent(t *testing.T) {
 			form.Set("eventData", data)
 			s.confirm(form, "cart")
 		}
+		form.Set("name", "refund")
+		s.expect(s.ask("act", form), http.StatusBadRequest, "another orchestrator")
 		form.Set("eventData", "lamp")
 		s.expect(s.ask("act", form), http.StatusBadRequest, "not JSON")
 		if in, err := s.client.Status(s.t.Context(), "cart"); err != nil || len(in.Untaken) != 2 {

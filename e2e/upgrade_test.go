@@ -49,6 +49,13 @@ var newForms = []struct {
 		_, err := api.Count(ctx, client.Filter{Release: "v2"})
 		return err
 	}},
+	{"StartOnce", 7, func(ctx context.Context, api *client.Client) error {
+		id, err := api.Start(ctx, "nobody", nil, client.StartOnce("started-once"))
+		if err != nil {
+			return err
+		}
+		return api.Terminate(ctx, id, nil)
+	}},
 	{"letting a parked instance fail", 6, func(ctx context.Context, api *client.Client) error {
 		if err := api.LetFail(ctx, "nobody"); !errors.Is(err, client.ErrNotFound) {
 			return err

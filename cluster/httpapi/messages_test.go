@@ -13,6 +13,21 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
+func TestStartOnce(t *testing.T) {
+	t.Parallel()
+	r := registry(new(sync.Map))
+	reprise.Bind(r, reprise.NewOrchestrator[int, int]("refund"), func(_ *reprise.Orchestration, n int) (int, error) { return n, nil })
+	a := start(t, config(t, "n1"), r)
+	const refund = "POST /orchestrators/refund/r?startOnce=true&timeout=60"
+	a.want(refund+" 1", 200, "1")
+	a.want(refund+" 2", 200, "1")
+	a.want(refund+"&replaceExisting=Completed 3", 200, "3")
+	a.want("POST /orchestrators/gate/r?startOnce=true", 409, `…refund…"other-orchestrator"}`)
+	a.want("POST /orchestrators/gate/r/raiseEvent/open?startOnce=true&replaceExisting=true 1", 409, `…"other-orchestrator"}`)
+	a.want("POST /orchestrators/refund?startOnce=true 1", 400, `…"invalid"}`)
+	a.want("POST /orchestrators/refund/r?startOnce=maybe 1", 400, `…"invalid"}`)
+}
+
 func TestStartAndRaiseWithKeys(t *testing.T) {
 	t.Parallel()
 	a := start(t, config(t, "n1"), registry(new(sync.Map)))

@@ -26,7 +26,7 @@ func routes(c *client.Client) http.Handler {
 	// The caller chooses the ID of the run, so it can safely repeat the request.
 	mux.Handle("PUT /runs/{tenant}/{run}", accept(func(r *http.Request, question string) error {
 		_, err := client.Run(r.Context(), c, Agent, question,
-			client.WithID(instance(r)), client.UseExisting(), client.InQueue(Runs, tenant(r)))
+			client.StartOnce(instance(r)), client.InQueue(Runs, tenant(r)))
 		return err
 	}))
 	mux.HandleFunc("GET /runs/{tenant}/{run}", func(w http.ResponseWriter, r *http.Request) {

@@ -59,7 +59,7 @@ func next(o *reprise.Orchestration, idle time.Duration) (string, bool, error) {
 // posts the messages that it still has.
 func say(ctx context.Context, c *client.Client, room Room, id, text string) (client.Handle[int], error) {
 	return client.RunAndRaise(ctx, c.WithMessageID(id), Chat, room, Said, text,
-		client.WithID(reprise.InstanceID("chat-"+room.Name)), client.ReplaceExisting(history.Completed))
+		client.StartOnce(reprise.InstanceID("chat-"+room.Name)), client.ReplaceExisting(history.Completed))
 }
 
 func bind(r *reprise.Registry, world outside.World) {

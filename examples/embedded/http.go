@@ -45,7 +45,7 @@ func (a api) place(w http.ResponseWriter, r *http.Request) {
 		order.ID = rand.Text()
 	}
 	_, err := client.Run(r.Context(), a.client, Fulfil, order,
-		client.WithID(history.InstanceID(order.ID)), client.UseExisting())
+		client.StartOnce(history.InstanceID(order.ID)))
 	if err != nil {
 		fail(w, err)
 		return

@@ -45,8 +45,8 @@ func main() {
 	}
 	defer node.Stop(ctx)
 
-	// UseExisting: if order-42 has been started before, wait for its result.
+	// StartOnce: if order-42 has been started before, wait for its result.
 	text, err := client.Execute(ctx, node.Client(), Fulfil, "your lamp",
-		client.WithID("order-42"), client.UseExisting())
+		client.StartOnce("order-42"))
 	fmt.Println(text, err)
 }

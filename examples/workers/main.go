@@ -89,11 +89,10 @@ func main() {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		// Start the order and wait for its end. UseExisting: if the ID exists, Reprise ignores
+		// Start the order and wait for its end. StartOnce: if the ID exists, Reprise ignores
 		// the new order and returns the result of the first one.
 		receipt, err := client.Execute(r.Context(), c, Place, order,
-			client.WithID(reprise.InstanceID(r.PathValue("id"))),
-			client.UseExisting())
+			client.StartOnce(reprise.InstanceID(r.PathValue("id"))))
 		switch {
 		case errors.Is(err, ErrDeclined):
 			http.Error(w, err.Error(), http.StatusForbidden)

@@ -30,7 +30,7 @@ var (
 
 // Buy can be repeated with the same number. To try a failed order again, use a new one.
 func Buy(ctx context.Context, c *client.Client, number reprise.InstanceID, order Order) (Receipt, error) {
-	return client.Execute(ctx, c, Place, order, client.WithID(number), client.UseExisting()) // 1
+	return client.Execute(ctx, c, Place, order, client.StartOnce(number)) // 1
 }
 
 func place(o *reprise.Orchestration, order Order) (receipt Receipt, err error) {

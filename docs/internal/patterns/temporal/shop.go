@@ -51,5 +51,5 @@ func place(o *reprise.Orchestration, order Order) (receipt string, err error) {
 }
 
 func Buy(ctx context.Context, c *client.Client, id reprise.InstanceID, order Order) (string, error) {
-	return client.Execute(ctx, c, Place, order, client.WithID(id), client.UseExisting())
+	return client.Execute(ctx, c, Place, order, client.StartOnce(id))
 }

@@ -1,0 +1,69 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/reprisetest"
+)
+
+func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
+	place, refund := reprise.NewOrchestrator[int, int]("place"), reprise.NewOrchestrator[int, int]("refund")
+	amount, change := reprise.NewEvent[int]("amount"), reprise.NewUpdate[int, int]("change")
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, place, func(o *reprise.Orchestration, _ int) (int, error) { return amount.Await(o) })
+		reprise.Bind(r, refund, func(*reprise.Orchestration, int) (int, error) { return -1, nil })
+		node := reprisetest.Start(t, r)
+		ctx, c, once := t.Context(), node.Client(), client.StartOnce("o1")
+		refusesRefunds := func() {
+			t.Helper()
+			deliver := func(p client.Prepared, err error) error {
+				return errors.Join(err, c.Deliver(ctx, p, client.Receipt{ID: p.Operation, Sent: time.Now()}))
+			}
+			errs := map[string]error{}
+			_, errs["run"] = client.Run(ctx, c, refund, 0, once)
+			_, errs["execute"] = client.Execute(ctx, c, refund, 0, once)
+			_, errs["replace"] = client.Run(ctx, c, refund, 0, once, client.ReplaceExisting())
+			_, errs["queue"] = client.Run(ctx, c, refund, 0, once, client.InQueue(onePerKey, "k"))
+			_, errs["event"] = client.RunAndRaise(ctx, c.WithMessageID("m"), refund, 0, amount, 99, once, client.ReplaceExisting())
+			_, _, errs["update"] = client.RunAndUpdate(ctx, c.WithMessageID("m"), refund, 0, change, 99, once)
+			errs["outbox"] = deliver(client.PrepareRun(ctx, c, refund, 0, once))
+			errs["outbox with event"] = deliver(client.PrepareRunAndRaise(ctx, c, refund, 0, amount, 99, once))
+			for way, err := range errs {
+				if !errors.Is(err, client.ErrOtherOrchestrator) || errors.Is(err, client.ErrEnded) || !strings.Contains(err.Error(), `"place", not "refund"`) {
+					t.Errorf("%s: %v", way, err)
+				}
+			}
+		}
+		if _, err := client.Run(ctx, c, place, 1, once); err != nil {
+			t.Fatal(err)
+		}
+		refusesRefunds()
+		if _, err := client.RunAndRaise(ctx, c, place, 2, amount, 7, once); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(48 * time.Hour)
+		refusesRefunds()
+		if got, err := client.Execute(ctx, c, place.Version("2"), 3, once); got != 7 || err != nil {
+			t.Errorf("the same order again: %d, %v", got, err)
+		}
+		if got, err := client.Execute(ctx, c, refund, 0, client.WithID("o1"), client.UseExisting()); got != 7 || err != nil {
+			t.Errorf("with UseExisting: %d, %v", got, err)
+		}
+		if steps := node.Steps(); !slices.Equal(steps, []string{"place"}) {
+			t.Errorf("%q have run", steps)
+		}
+		if _, err := client.Run(ctx, c, place, 0, client.StartOnce("")); !errors.Is(err, client.ErrInvalid) {
+			t.Errorf("without an ID: %v", err)
+		}
+	})
+}
