@@ -45,6 +45,14 @@ func TestPolicyOfAStart(t *testing.T) {
 	}
 }
 
+// An older node calls the policy invalid. An outbox would give up its row for that.
+func TestStartOnceAsksForAnUpgrade(t *testing.T) {
+	c := connect(t, []*fakeNode{{start: fails(codes.InvalidArgument)}})
+	if _, err := c.Start(t.Context(), "o", nil, StartOnce("i")); !errors.Is(err, ErrNotSupported) || errors.Is(err, ErrInvalid) {
+		t.Error(err)
+	}
+}
+
 // TestExistingInstanceIsInTheError: both ways to start return the instance that has the ID.
 func TestExistingInstanceIsInTheError(t *testing.T) {
 	c := connect(t, []*fakeNode{{

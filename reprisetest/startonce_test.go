@@ -67,3 +67,23 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 		}
 	})
 }
+
+// An earlier message, which also moves on, asks for another orchestrator.
+func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
+	chat, other, said := reprise.NewOrchestrator[int, int]("chat"), reprise.NewOrchestrator[int, int]("other"), reprise.NewEvent[int]("said")
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		for _, d := range []reprise.Orchestrator[int, int]{chat, other} {
+			reprise.Bind(r, d, func(o *reprise.Orchestration, _ int) (int, error) { return 0, o.Sleep(time.Minute) })
+		}
+		ctx, c := t.Context(), reprisetest.Start(t, r).Client()
+		_, started := client.Run(ctx, c, chat, 0, client.StartOnce("c"))
+		_, first := client.RunAndRaise(ctx, c, other, 1, said, 1, client.WithID("c"), client.ReplaceExisting())
+		_, second := client.RunAndRaise(ctx, c, chat, 2, said, 2, client.StartOnce("c"), client.ReplaceExisting())
+		time.Sleep(90 * time.Second)
+		in, err := c.Status(ctx, "c")
+		if err = errors.Join(started, first, second, err); err != nil || in.Name != "chat" || string(in.Input) != "2" || len(in.Untaken) != 2 {
+			t.Errorf("the next run is %s(%s) with %v: %v", in.Name, in.Input, in.Untaken, err)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -83,13 +84,13 @@ func (ep *episodes) forNextRun(in *loadedInstance, j *job) (passed []*partition.
 	return passed, err
 }
 
-// passToNextRun starts the next run with the first of these messages, and gives it all of them, in the entry that ends
+// passToNextRun starts the next run with one of these messages, and gives it all of them, in the entry that ends
 // their run.
 func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxMessage) error {
 	if len(passed) == 0 {
 		return nil
 	}
-	started, err := passed[0].Start(dl.now)
+	starter, started, err := nextStart(in.record, passed, dl.now)
 	if err != nil {
 		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 	}
@@ -99,11 +100,11 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 	}
 	for i, old := range passed {
 		m := newMessage(dl.now, old.Event.Body)
-		if i > 0 {
+		if i != starter {
 			m.Event.Extra = old.Event.Extra
 		}
 		if m.Event.Body.Kind() == history.KindUpdateRequested {
-			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
+			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == starter})
 		} else {
 			err = dl.deliverOrKeep(in, m)
 		}
@@ -112,6 +113,19 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 		}
 	}
 	return dl.instances.store(in)
+}
+
+// nextStart returns which message starts the next run, and its start. That is the first one, unless it would change the
+// orchestrator while a client's message names the old one: that call may have had [StartRequest].SameOrchestrator.
+func nextStart(old *partition.Record, passed []*partition.InboxMessage, now time.Time) (int, *history.ExecutionStarted, error) {
+	for i, m := range passed {
+		started, err := m.Start(now)
+		if err != nil || old.IsRunOf(started.Name) && (i == 0 || !started.ReplacesEnded) {
+			return i, started, err
+		}
+	}
+	started, err := passed[0].Start(now)
+	return 0, started, err
 }
 
 // passUpdate gives the next run an update. Its callers ask again, and so learn of that run.
