@@ -138,10 +138,27 @@ func (c *Client) SetCanary(ctx context.Context, canary history.Canary) error {
 }
 
 // EndCanary lets all releases take all runs again. Error: [ErrRefused] if the canary has no share, but workers
-// that are connected or were lost in the last minutes.
+// that are connected or were lost in the last minutes, unless it is withdrawn.
 func (c *Client) EndCanary(ctx context.Context) error {
 	what := c.general("end-canary", "end the canary")
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.SetCanary, &reprisev1.SetCanaryRequest{})
+	return err
+}
+
+// WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. Their running
+// attempts may finish. A canary loses its share, and can be ended or replaced at once. Errors: [ErrInvalid], [ErrRefused].
+func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
+	return c.withdraw(ctx, c.general("withdraw-release", "withdraw release %q", release), release, false)
+}
+
+// ReadmitRelease undoes [Client.WithdrawRelease]. A canary does not get its share back.
+func (c *Client) ReadmitRelease(ctx context.Context, release string) error {
+	return c.withdraw(ctx, c.general("readmit-release", "readmit release %q", release), release, true)
+}
+
+func (c *Client) withdraw(ctx context.Context, what call, release string, undo bool) error {
+	req := &reprisev1.WithdrawReleaseRequest{Release: history.ReleaseName(release), Undo: undo}
+	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.WithdrawRelease, req)
 	return err
 }
 

@@ -35,6 +35,12 @@ func (n *Node) withGoWorkers(instance history.Work, causes []history.Cause, onSD
 			if c.OnGoWorker && c.State == history.ActivityUnbound && len(n.goWorkersOf(activity)) == 0 {
 				setNoGoWorker(c)
 			}
+			if c.OnGoWorker && (c.State == history.ActivityUnbound || c.State == history.ActivityQueued) {
+				if all := n.goWorkersOf(activity); allWithdrawn(all) {
+					c.State, c.NeedsPerson = history.ActivityUnbound, true
+					setReason(c, "", reason.Withdrawn, all[0].Go.ShortProgram())
+				}
+			}
 		case !onSDK && (c.Kind == history.WaitsForCode || c.Kind == history.WaitsForTurn):
 			c.OnGoWorker = n.onlyOnGoWorkers(instance)
 			if c.OnGoWorker && c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
@@ -81,6 +87,10 @@ func (n *Node) goWorkersOf(work history.Work) []history.Worker {
 	return slices.DeleteFunc(n.directory.Workers(work.Hub), func(w history.Worker) bool { return !w.BindsInGo(work.Kind, work.Name) })
 }
 
+func allWithdrawn(goWorkers []history.Worker) bool {
+	return len(goWorkers) > 0 && !slices.ContainsFunc(goWorkers, func(w history.Worker) bool { return !w.Go.Withdrawn })
+}
+
 // whyNoGoWorker corrects the cause of an instance that was parked without code: why do the Go workers not run it now?
 func (n *Node) whyNoGoWorker(work history.Work, c *history.Cause) {
 	all := n.goWorkersOf(work)
@@ -97,6 +107,8 @@ func (n *Node) whyNoGoWorker(work history.Work, c *history.Cause) {
 		setReason(c, "no worker binds the name ", reason.Withheld)
 	case len(all) == 0:
 		setReason(c, "", reason.NoGoWorker)
+	case allWithdrawn(all):
+		setReason(c, "", reason.Withdrawn, all[0].Go.ShortProgram())
 	case len(taking) == 0:
 		setReason(c, "", reason.WorkersStopping)
 	case refused && len(versions) > 0 && !versions[work.Version]:

@@ -32,8 +32,8 @@ func (n *Node) newGateway() *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		Own: ownNames(), Dev: n.cfg.Dev, Self: n.self, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Changed: func() { n.pool.GoWorkersChanged() },
 		Adopt: n.adopt, Closed: n.takesNoWork, Refuses: n.refusesGoWorker, Streams: n.layouts.FlowControl, BoundAs: n.boundAs,
-		Memory: n.memory,
-		Write:  func(all []leader.Writes, done func([]leader.WriteVerdict)) { n.runner.WriteStreams(all, done) },
+		Memory: n.memory, Withdrawn: n.isWithdrawn,
+		Write: func(all []leader.Writes, done func([]leader.WriteVerdict)) { n.runner.WriteStreams(all, done) },
 	})
 }
 

@@ -347,7 +347,7 @@ func (n *Node) connect() {
 		n.expect(n.layouts.Current())
 		n.followRevocations()
 		n.followDrains()
-		n.goIndex.SetCanaries(n.layouts.Current().Canaries)
+		n.followReleases()
 		n.announce()
 		n.goNames.Refresh()
 		n.goIndex.ForgetHubs(n.layouts.DeletedHubs())

@@ -157,11 +157,8 @@ func (n *Node) isReleaseOfNode(release uint64) bool {
 // SetCanary sets the canary of a task hub, or ends it if it is the zero value. It returns when that is committed.
 // Errors: as for [Node.SetTaskHub].
 func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error {
-	if err := history.ValidateTaskHub(hub); err != nil {
+	if err := checkHubOfWorkers(hub); err != nil {
 		return err
-	}
-	if hub == jobs.Hub {
-		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, hub)
 	}
 	if c != (history.Canary{}) {
 		if err := c.Check(); err != nil {
@@ -176,14 +173,21 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 		old := n.layouts.Hub(hub).Canary
 		takesWork := func(w history.Worker) bool { return w.Go != nil && old.Has(w.Go) && !w.Go.Stopping }
 		switch wait := n.goIndex.MayReturn(hub, old.Release); {
-		case !old.IsSet() || old.Percent > 0 || old.Release == c.Release:
+		case !old.IsSet() || old.Percent > 0 || old.Release == c.Release || n.isWithdrawn(hub, old.Release):
 		case slices.ContainsFunc(n.directory.Workers(hub), takesWork):
-			return fmt.Errorf("the canary %q has no share, and would get new runs again; stop its workers first, or give it a share", old.Release)
+			return fmt.Errorf(`the workers of the canary %q would get new runs again; stop them first, or use "reprise withdraw"`, old.Release)
 		case wait > 0:
-			return fmt.Errorf("the canary %q has no share, and its workers may only have crashed; see that they stay off and try again in %v, or give it a share", old.Release, wait.Truncate(time.Second)+time.Second)
+			return fmt.Errorf(`the workers of the canary %q may restart and get new runs again; use "reprise withdraw", or keep them off and try again in %v`, old.Release, wait.Truncate(time.Second)+time.Second)
 		}
 		return n.control.AskToSetCanary(ctx, to, cluster, hub, c)
 	})
+}
+
+func checkHubOfWorkers(hub history.TaskHub) error {
+	if hub == jobs.Hub {
+		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, hub)
+	}
+	return history.ValidateTaskHub(hub)
 }
 
 const (

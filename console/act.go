@@ -132,6 +132,8 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planRevoke(ctx, v, true), nil
 	case v.Get("action") == "canary" || v.Get("action") == "end-canary":
 		return planCanary(ctx, v)
+	case v.Get("action") == "withdraw" || v.Get("action") == "readmit":
+		return planWithdrawal(ctx, v), nil
 	case v.Get("action") == "expiry":
 		return planExpiry(ctx, v)
 	case v.Get("action") == queryAction, v.Get("action") == updateAction:

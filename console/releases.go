@@ -10,13 +10,13 @@ import (
 // releases answers: is the new release as good as the old one, and may I switch one off?
 type releases struct {
 	history.Releases
-	State string
-	Rows  []fleet.Row
+	State, Misnamed string
+	Rows            []fleet.Row
 }
 
 func loadReleases(ctx context.Context, v *visit) (any, error) {
 	r, err := v.client.Releases(ctx)
-	return releases{r, fleet.CanaryState(r.Canary), fleet.Rows(r)}, err
+	return releases{r, fleet.CanaryState(r.Canary), fleet.Misnamed(r), fleet.Rows(r)}, err
 }
 
 // planCanary sets the share of a canary, or ends it.
@@ -51,4 +51,20 @@ func planCanary(ctx context.Context, v *visit) (*plan, error) {
 		return p.Back, v.client.SetCanary(ctx, c)
 	}
 	return p, nil
+}
+
+// planWithdrawal withdraws a release, or undoes that.
+func planWithdrawal(ctx context.Context, v *visit) *plan {
+	p := &plan{Verb: "Withdraw", Subject: "A release of Go workers", Back: v.To("releases"), Fields: []field{{"release", "Release", "v2"}}}
+	p.Consequences = []string{
+		"Its workers get no more work, even after a restart. Running attempts may finish.",
+		"Its open runs move to other releases that fit them. If there is none, they wait.",
+	}
+	change := v.client.WithdrawRelease
+	if v.Get("action") == "readmit" {
+		p.Verb, change = "Readmit", v.client.ReadmitRelease
+		p.Consequences = []string{"Its workers get work again. A canary does not get its share back."}
+	}
+	p.do = func() (string, error) { return p.Back, change(ctx, v.Get("release")) }
+	return p
 }

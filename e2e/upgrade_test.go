@@ -78,6 +78,13 @@ var newForms = []struct {
 		}
 		return api.EndCanary(ctx)
 	}},
+	{"a withdrawal", 7, func(ctx context.Context, api *client.Client) error {
+		err := api.WithdrawRelease(ctx, "bad")
+		if errors.Is(err, client.ErrNotSupported) { // an older node does not know the call
+			return client.ErrRefused
+		}
+		return err
+	}},
 	{"a start with an event", 6, func(ctx context.Context, api *client.Client) error {
 		id, _, err := api.StartAndRaise(ctx, "nobody-binds-this", nil, "event", nil)
 		if err != nil {

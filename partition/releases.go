@@ -49,12 +49,16 @@ type RecentRun struct {
 	Unbegun bool `msgpack:",omitempty"`
 	// Parent is set if it has its release from there.
 	Parent history.InstanceID `msgpack:",omitempty"`
-	// Failed is also set if its code has parked it.
+	// Failed is also set if its code has parked it, or if one of its steps keeps failing.
 	Failed bool `msgpack:",omitempty"`
 	// Underway is set if it is open, has not failed, and does not just wait for an event. It may be in a backlog.
 	Underway bool `msgpack:",omitempty"`
 	// Steps counts its decisions, without that to end.
 	Steps int32 `msgpack:",omitempty"`
+	// FailsSince is when the step began that keeps failing; zero: none does. Updated is its last failure, or else
+	// the last change of the run.
+	FailsSince time.Time `msgpack:",omitempty"`
+	Updated    time.Time `msgpack:",omitempty"`
 }
 
 // ReleaseRuns reads up to open of the open runs, and about Records of the runs that have begun since some time.
@@ -101,10 +105,13 @@ func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, r
 		if rec.FirstExecution != "" { // nothing says when it has continued as new
 			began = rec.Updated
 		}
-		if !began.Before(since) {
-			runs.Recent = append(runs.Recent, recentRun(a.ID, rec))
+		if began.Before(since) {
+			return true, nil
 		}
-		return true, nil
+		run := recentRun(a.ID, rec)
+		err := run.noteFailingStep(r, a, rec)
+		runs.Recent = append(runs.Recent, run)
+		return true, err
 	}
 	q := Search{Partition: s.Partition, Hub: s.Hub, Filter: history.Filter{Name: l.Name}, MaxRows: most}
 	if int64(most) < l.rows {
@@ -145,7 +152,7 @@ func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, r
 
 func recentRun(id history.InstanceID, rec *Record) RecentRun {
 	parked := rec.IsParked() && rec.Parked.Cause != Unbound && rec.Parked.Cause != NoRoom && !rec.Parked.LacksMemory()
-	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
+	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Updated: rec.Updated, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
 	if run.Failed = parked || rec.Status == history.Failed; !rec.Status.Ended() {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()
 		run.Underway, run.Steps = !parked && !rests, rec.LastID+1
@@ -157,4 +164,30 @@ func recentRun(id history.InstanceID, rec *Record) RecentRun {
 		run.Parent = rec.Parent.Instance
 	}
 	return run
+}
+
+// A step keeps failing after repeatedFailures attempts. Only the oldest checkedActivities of a run are read for that.
+const repeatedFailures, checkedActivities = 3, 16
+
+// noteFailingStep counts a run as failed while one of its steps keeps failing, or keeps ending its process.
+func (run *RecentRun) noteFailingStep(r Reader, a Address, rec *Record) error {
+	note := func(failures int, first, last time.Time) {
+		if run.Underway && failures >= repeatedFailures {
+			run.Failed, run.Underway, run.FailsSince, run.Updated = true, false, first, last
+		}
+	}
+	for _, retry := range rec.Retries {
+		note(retry.Failures, retry.First, rec.Updated)
+	}
+	if !run.Underway || rec.Activities == 0 {
+		return nil
+	}
+	read := 0
+	return ReadActivities(r, a, func(_ int32, row *Activity) bool {
+		if failed, _, _ := row.OutsideAttempt(); len(failed) > 0 {
+			note(row.Failures+row.Losses.Level, row.First, failed[len(failed)-1].End)
+		}
+		read++
+		return run.Underway && read < checkedActivities
+	})
 }

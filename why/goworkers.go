@@ -34,6 +34,9 @@ func howGoWorkerIs(w *history.Worker) string {
 		text += " and the labels " + history.DescribeLabels(w.Go.Labels)
 	}
 	text += fmt.Sprintf(". It uses %d of its %d slots for activities", w.Running[history.ActivityWork], w.Limits[history.ActivityWork])
+	if w.Go.Withdrawn {
+		return text + ", and its release is withdrawn."
+	}
 	if w.Go.Stopping {
 		return text + ", and is stopping."
 	}

@@ -32,7 +32,7 @@ func TestThreeNodes(t *testing.T) {
 	}
 	for name, test := range map[string]func(api){
 		"links": testLinks, "steer": testSteer, "failure": testFailure, "history": testHistory, "lists": testListsAndPurges,
-		"entities": testEntities, "payloads": testPayloads, "mistakes": testMistakes, "strangers": testStrangers,
+		"entities": testEntities, "payloads": testPayloads, "mistakes": testMistakes, "strangers": testStrangers, "withdrawal": testWithdrawal,
 		"case": testCaseOfNames, "proxies": testProxies, "charsets": testCharsets, "unnamed": testUnnamedSignal, "traces": testTraceHeaders,
 	} {
 		t.Run(name, func(t *testing.T) { test(api{t: t, node: nodes["n2"].node}) })

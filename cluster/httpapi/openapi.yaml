@@ -314,6 +314,19 @@ paths:
       responses:
         <<: *byToken
         "409": {description: "The index leaves a gap, other items are there, or the cluster needs an upgrade.", content: *problem}
+  /releases/{release}/withdrawal:
+    post:
+      operationId: withdrawRelease
+      summary: Take all work from a release of the Go workers
+      x-role: operate
+      parameters: &ofRelease [{name: release, in: path, required: true, schema: {type: string}, description: The name of the release.}, *taskHub]
+      responses: *signaled
+    delete:
+      operationId: readmitRelease
+      summary: Let a withdrawn release take work again
+      x-role: operate
+      parameters: *ofRelease
+      responses: *signaled
   /entities:
     get:
       operationId: listEntities

@@ -57,6 +57,9 @@ var routes = []route{
 	{"GET", "/entities/{entityName}/{entityKey}", reader, (*Handler).entity},
 	{"POST", "/entities/{entityName}/{entityKey}", operator, (*Handler).signal},
 	{"DELETE", "/entities/{entityName}/{entityKey}", operator, (*Handler).deleteEntity},
+
+	{"POST", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
+	{"DELETE", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
 }
 
 // belowBase returns what follows the base path in a path.

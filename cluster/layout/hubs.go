@@ -28,6 +28,8 @@ type Settings struct {
 	Revoked certs.Revoked `json:",omitzero"`
 	// Canaries stand apart, so that a task hub with one can still have the settings of all others. They need [EffectsLevel].
 	Canaries map[history.TaskHub]history.Canary `json:",omitempty"`
+	// Withdrawn has the releases whose Go workers get no work, the newest last. It needs [history.EditionLevel].
+	Withdrawn map[history.TaskHub][]string `json:",omitempty"`
 }
 
 // Hub returns the settings of a task hub.
@@ -46,6 +48,8 @@ func (l *Layout) WithCanary(name history.TaskHub, c history.Canary) (*Layout, er
 	switch old := l.Canaries[name]; {
 	case l.Hubs[name].Deleted:
 		return nil, ErrHubDeleted
+	case c.Percent > 0 && l.IsWithdrawn(name, c.Release):
+		return nil, fmt.Errorf("the release %q is withdrawn; give the repaired build a new name, or undo the withdrawal", c.Release)
 	case c.IsSet() && !old.IsSet() && len(l.Canaries) >= MaxHubs:
 		return nil, fmt.Errorf("%w: %d have a canary", ErrTooManyHubs, len(l.Canaries))
 	case c.Release == old.Release && (old.Percent > 0 || c.Percent == 0):
@@ -120,7 +124,8 @@ func (l *Layout) WithoutDeletedHub(name history.TaskHub) *Layout {
 		return l
 	}
 	return l.with(func(next *Layout) {
-		next.Hubs, next.Canaries = maps.Clone(l.Hubs), maps.Clone(l.Canaries)
+		next.Hubs, next.Canaries, next.Withdrawn = maps.Clone(l.Hubs), maps.Clone(l.Canaries), maps.Clone(l.Withdrawn)
+		delete(next.Withdrawn, name)
 		delete(next.Hubs, name)
 		delete(next.Canaries, name)
 	})

@@ -85,7 +85,14 @@ type releaser interface {
 	SetCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error
 }
 
-var _ releaser = (*cluster.Node)(nil)
+type withdrawer interface {
+	WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error
+}
+
+var (
+	_ releaser   = (*cluster.Node)(nil)
+	_ withdrawer = (*cluster.Node)(nil)
+)
 
 func (s *hubService) releaser(ctx context.Context) (releaser, history.TaskHub, error) {
 	r, ok := s.backend.(releaser)
@@ -113,6 +120,19 @@ func (s *hubService) SetCanary(ctx context.Context, m *reprisev1.SetCanaryReques
 		return nil, err
 	}
 	return &reprisev1.SetCanaryResponse{}, r.SetCanary(ctx, hub, wire.Canary(m.GetCanary()))
+}
+
+// WithdrawRelease withdraws a release of the Go workers of the call's task hub, or undoes that.
+func (s *hubService) WithdrawRelease(ctx context.Context, m *reprisev1.WithdrawReleaseRequest) (*reprisev1.WithdrawReleaseResponse, error) {
+	w, ok := s.backend.(withdrawer)
+	if !ok {
+		return nil, status.Error(codes.Unimplemented, "this backend cannot withdraw a release")
+	}
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &reprisev1.WithdrawReleaseResponse{}, w.WithdrawRelease(ctx, hub, m.GetRelease(), m.GetUndo())
 }
 
 // CreateTaskHub empties the task hub of the call if the client wants a new one. Otherwise there is nothing to

@@ -96,6 +96,16 @@ func TestGoWorkersAreShown(t *testing.T) {
 		hasWords(t, html.UnescapeString(w.Body.String()), want...)
 	}
 	hasWords(t, output("canary --end"), "There is no canary")
+
+	exits(t, cli.ExitUsage, "withdraw --address "+address)
+	hasWords(t, output("withdraw 1.8"), "The release 1.8 is withdrawn", `no worker of release "1.8" is connected`)
+	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
+	hasWords(t, output("releases"), "1.8 0 0 - yes: it is withdrawn", "1.9 0 0 - yes: it is withdrawn")
+	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"readmit"}, "release": {"1.8"}})
+	hasWords(t, output("withdraw 1.9 --undo -o json"), `"release": "1.9", "withdrawn": false`)
+	if got := output("releases"); strings.Contains(got, "withdrawn") {
+		t.Errorf("after both were readmitted: %s", got)
+	}
 }
 
 // An instance that was started before its worker is stored as parked until its first turn has ended.

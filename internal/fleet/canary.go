@@ -37,6 +37,23 @@ func CanaryState(c history.Canary) string {
 	return fmt.Sprintf("The canary %s gets %v%% of the new runs.", c.Release, c.Percent)
 }
 
+// Misnamed warns if the canary has no workers, but a release with nearly its name has. Otherwise it returns "".
+func Misnamed(r history.Releases) (warning string) {
+	const shortHash = 7 // as git prints it
+	plain := func(name string) string { return strings.TrimPrefix(strings.ToLower(name), "v") }
+	canary := plain(r.Canary.Release)
+	for _, u := range r.All {
+		switch name := plain(u.Release); {
+		case u.Workers == 0 || canary == "":
+		case u.Release == r.Canary.Release:
+			return ""
+		case name == canary || len(canary) >= shortHash && strings.HasPrefix(name, canary):
+			warning = fmt.Sprintf("the workers of %q are not part of the canary %q; if they should be, set it with their name", u.Release, r.Canary.Release)
+		}
+	}
+	return warning
+}
+
 // Row is a release in words.
 type Row struct {
 	history.ReleaseUse
@@ -51,7 +68,9 @@ func Rows(r history.Releases) (rows []Row) {
 		if u.Recent > 0 {
 			row.Failures = fmt.Sprintf("%.1f%% (%d of %d)", 100*float64(u.Failed)/float64(u.Recent), u.Failed, u.Recent)
 		}
-		if u.Workers == 0 {
+		if u.Withdrawn {
+			row.SwitchOff = "yes: it is withdrawn"
+		} else if u.Workers == 0 {
 			row.SwitchOff = "-"
 		} else if u.Needed != "" {
 			row.SwitchOff = "no: " + u.Needed

@@ -54,7 +54,7 @@ func byAge(a, b history.Worker) int { return a.Connected.Compare(b.Connected) }
 
 func (r *Release) add(w history.Worker) {
 	r.Workers = append(r.Workers, w)
-	if w.Go.Stopping {
+	if w.Go.Stopping && !w.Go.Withdrawn {
 		r.Stopping++
 	}
 	for kind := range history.WorkKinds {
@@ -85,6 +85,9 @@ func (r *Release) String() string {
 	if r.Labels != "" {
 		text.WriteString(" with " + r.Labels)
 	}
+	if r.Workers[0].Go.Withdrawn {
+		text.WriteString(" (withdrawn)")
+	}
 	if r.Stopping > 0 {
 		fmt.Fprintf(&text, " (%d stopping)", r.Stopping)
 	}
@@ -110,6 +113,8 @@ func Summary(workers []history.Worker) string {
 // State says in a word whether a Go worker takes work.
 func State(w history.Worker) string {
 	switch {
+	case w.Go.Withdrawn:
+		return "withdrawn"
 	case w.Go.Stopping:
 		return "stopping"
 	case len(w.Go.Withheld) > 0:

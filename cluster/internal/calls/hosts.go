@@ -52,6 +52,8 @@ type code struct {
 	final bool
 	// retired is set if it is not awaited any more, and its service is not down. Then it only says what its calls have sent.
 	retired bool
+	// withdrawn is set if only calls wait for it whose input is not safe without it.
+	withdrawn bool
 }
 
 func (h *Host) key() codeKey { return codeKey{h.Hub, h.Node, h.Code, history.DescribeLabels(h.Labels)} }
@@ -70,6 +72,9 @@ type codeKey struct {
 
 // isExpected reports whether code takes work, or may soon do so again.
 func (c *code) isExpected(canary history.Canary) bool {
+	if c.withdrawn {
+		return false
+	}
 	return c.left.IsZero() || !c.Stopping && time.Since(c.left) < lostGrace || canary.IsSet() && time.Since(c.left) < canaryGrace
 }
 
@@ -142,6 +147,9 @@ func (r *Router) Changed() {
 	}
 	for _, c := range r.stillKnown(before, codes, now) {
 		codes[c.key()] = c
+	}
+	for _, c := range codes {
+		c.withdrawn = !c.left.IsZero() && r.cfg.Withdrawn != nil && r.cfg.Withdrawn(c.Hub, c.Release)
 	}
 	x := newIndex(codes)
 	r.index.Store(x)

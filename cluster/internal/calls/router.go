@@ -28,6 +28,8 @@ type Config struct {
 	// Enabled reports whether all nodes know [history.CodeLabel].
 	Enabled func() bool
 	Canary  func(history.TaskHub) history.Canary
+	// Withdrawn reports whether the workers of a release get no work. It may be nil.
+	Withdrawn func(hub history.TaskHub, release string) bool
 	// InSDK reports whether a worker of another SDK asks for some work.
 	InSDK func(history.Work) bool
 	// Wake tells the leaders that attempts may have room now.

@@ -109,6 +109,7 @@ func (c *Control) Serve() {
 	r.Handle(methodUpgrade, c.Upgrades.handleUpgrade)
 	r.Handle(methodSetHub, c.System.handleSetHub)
 	r.Handle(methodSetCanary, c.System.handleSetCanary)
+	r.Handle(methodWithdraw, c.System.handleWithdraw)
 	r.Handle(methodRecordBackup, c.handleRecordBackup)
 	r.Handle(methodResume, c.handleResume)
 	r.Handle(methodFreeze, c.handleFreeze)
@@ -126,6 +127,7 @@ func SentForms() map[string]any {
 	return map[string]any{
 		"backup record":   backupRecord{},
 		"canary request":  canaryRequest{},
+		"withdrawal":      withdrawRequest{},
 		"create request":  createRequest{},
 		"drain request":   drainRequest{},
 		"fitnessAnswer":   fitnessAnswer{},

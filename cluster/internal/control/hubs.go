@@ -65,6 +65,31 @@ func (s *System) handleSetCanary(ctx context.Context, _ peer.NodeID, body []byte
 	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) { return l.WithCanary(req.Hub, req.Canary) })
 }
 
+const methodWithdraw = peer.Method("cluster/withdraw-release")
+
+type withdrawRequest struct {
+	Cluster string
+	Hub     history.TaskHub
+	Release string
+	Undo    bool
+}
+
+// AskToWithdraw asks the leader of the system group for [layout.Layout.WithWithdrawn].
+func (c *Control) AskToWithdraw(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, release string, undo bool) error {
+	_, err := route.Ask(ctx, c.cfg.RPC, to, methodWithdraw, route.MustJSON(withdrawRequest{cluster, hub, release, undo}))
+	return err
+}
+
+func (s *System) handleWithdraw(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	var req withdrawRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, fmt.Errorf("decode the withdrawal of a release: %w", err)
+	}
+	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) {
+		return l.WithWithdrawn(req.Hub, req.Release, !req.Undo)
+	})
+}
+
 func (s *System) changeHub(ctx context.Context, cluster string, hub history.TaskHub, with func(*layout.Layout) (*layout.Layout, error)) error {
 	if cluster != s.data.Record().Cluster {
 		return fmt.Errorf("set task hub %q: this node %w", hub, layout.ErrOtherCluster)

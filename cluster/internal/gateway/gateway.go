@@ -40,6 +40,8 @@ type Config struct {
 	// Closed reports whether the node takes no work. Then Refuses returns [ErrClosed] for a worker of a task hub.
 	Closed  func() bool
 	Refuses func(history.TaskHub) error
+	// Withdrawn reports whether the workers of a release must get no work. It does not block, and may be nil.
+	Withdrawn func(hub history.TaskHub, release string) bool
 	// Streams reports whether all nodes know streams.
 	Streams func() bool
 	// Write brings writes to the leader of their partition, and calls done with a verdict for each. It does not block.
@@ -71,6 +73,8 @@ type link struct {
 	leases  map[leader.AttemptID]*Lease
 	room    linkRoom
 	writing int // its share of the gateway's
+	// withdrawn makes it look like a worker that stops, while it stays connected and finishes its attempts.
+	withdrawn bool
 	arrival
 	departure
 }
@@ -139,6 +143,7 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 		l.cancelRefused()
 	}
 	l.worker, l.movable, g.links[w.ID] = w, o.Movable, l
+	g.noteWithdrawn(l)
 	l.tellIfDone()
 	g.mu.Unlock()
 	if first {
@@ -146,6 +151,21 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 	}
 	g.cfg.Changed()
 	return err
+}
+
+// FollowWithdrawals is called after [Config].Withdrawn has changed.
+func (g *Gateway) FollowWithdrawals() {
+	g.mu.Lock()
+	for _, l := range g.links {
+		g.noteWithdrawn(l)
+	}
+	g.mu.Unlock()
+	g.cfg.Changed()
+}
+
+// noteWithdrawn is called with mu held.
+func (g *Gateway) noteWithdrawn(l *link) {
+	l.withdrawn = g.cfg.Withdrawn != nil && g.cfg.Withdrawn(l.worker.Hub, l.worker.Go.ShortProgram())
 }
 
 // shown makes a text of a worker fit for logs and lists.

@@ -28,6 +28,10 @@ func (g *Gateway) endStep(l *link, call *passedCall) {
 // describe returns the worker with what it runs now. Call with mu held.
 func (l *link) describe() history.Worker {
 	w := l.worker
+	if l.withdrawn {
+		w.Go = new(*w.Go)
+		w.Go.Stopping, w.Go.Withdrawn = true, true
+	}
 	w.Running[history.ActivityWork] = l.room.attempts
 	for call := range l.steps {
 		if call.Method == steps.MethodOperations {

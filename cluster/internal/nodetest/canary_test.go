@@ -198,7 +198,7 @@ func TestABrokenCanaryStopsItself(t *testing.T) {
 				s.start(judge, 3)
 				s.ready()
 				c, uses := s.releases()
-				if tried < 5 || tried > 20 || c.Percent != 0 || c.Stopped.IsZero() || !strings.Contains(c.Why, `runs of "sale" failed or were parked, and 0 of`) {
+				if tried < 5 || tried > 20 || c.Percent != 0 || c.Stopped.IsZero() || !strings.Contains(c.Why, `runs of "sale" failed or were stuck, and 0 of`) {
 					t.Errorf("after %d runs, the canary is %+v", tried, c)
 				}
 				if v1, v2 := uses["v1"], uses["v2"]; v1.Failed != 0 || v1.Needed == "" || v2.Needed != "" || name == "fails" && v2.Failed != int64(tried) {

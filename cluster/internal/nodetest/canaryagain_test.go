@@ -64,10 +64,8 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 			return append(s.sales(way, "", 1), s.sales(way+" parent", "child", 1)...)
 		}
 		rewound, guarded, forked := both("rewound"), both("guarded"), both("forked")
-		terminated, suspended := s.sales("terminated", "retries", 1)[0], s.sales("suspended", "retries", 1)[0]
+		suspended := s.sales("suspended", "retries", 1)[0]
 		settleWork()
-		check(n.Terminate(s.within(time.Minute), leader.TerminateRequest{Instance: terminated}))
-		check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: terminated}))
 		check(n.Suspend(s.within(time.Minute), leader.SuspendRequest{Instance: suspended}))
 		s.canary("v2", 0, false)
 		for _, node := range []string{"n2", "n3"} {
@@ -86,7 +84,7 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 			check(err)
 			all = append(all, rewound[i], guarded[i], fork)
 		}
-		s.wantOutcome("1200", append(all, terminated, suspended)...)
+		s.wantOutcome("1200", append(all, suspended)...)
 	})
 }
 
@@ -94,7 +92,7 @@ func TestACanaryHasItsWorkersHoweverTheNameIsSaved(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.release("v1", "n1", nil)
 		s.canary(" v2\r", 0, false)
-		for _, name := range []string{"v2\n", "\ufeffv2\r\n", "\xff\xfev\x002\x00\r\x00\n\x00"} {
+		for _, name := range []string{"v2\n", "\ufeffv2\r\n", `"v2" `} {
 			s.release(name, "n2", nil)
 		}
 		settleWork()

@@ -54,6 +54,7 @@ func (x *Index) Judge(hub history.TaskHub, c history.Canary, parts []partition.R
 }
 
 func judge(canary string, runs []trial) string {
+	runs = withoutOutages(canary, runs)
 	byName, families := make(map[string][]*trial), make(map[[3]string]*trial)
 	for i := range runs {
 		t := &runs[i]
@@ -71,7 +72,7 @@ func judge(canary string, runs []trial) string {
 		slices.SortFunc(trials, func(a, b *trial) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
 		if !slices.ContainsFunc(trials, func(t *trial) bool { return t.program != canary }) {
 			if own, others := failsAlone(canary, trials, runs); own.Failed > 0 {
-				return fmt.Sprintf("%d of its %d runs of %q failed or were parked, and %d of %d runs of other orchestrators on other releases", own.Failed, own.Recent, name, others.Failed, others.Recent)
+				return fmt.Sprintf("%d of its %d runs of %q failed or were stuck, and %d of %d runs of other orchestrators on other releases", own.Failed, own.Recent, name, others.Failed, others.Recent)
 			}
 			continue
 		}
@@ -86,10 +87,31 @@ func judge(canary string, runs []trial) string {
 			}
 		}
 		if isClearlyWorse(float64(own.Failed), float64(others.Failed), expected) {
-			return fmt.Sprintf("%d of its %d runs of %q failed or were parked, and %d of %d on other releases", own.Failed, own.Recent, name, others.Failed, others.Recent)
+			return fmt.Sprintf("%d of its %d runs of %q failed or were stuck, and %d of %d on other releases", own.Failed, own.Recent, name, others.Failed, others.Recent)
 		}
 	}
 	return ""
+}
+
+// withoutOutages leaves out the canary's runs whose step keeps failing, unless another release has got past such a
+// step meanwhile. After an outage, they may still be in a back-off when the runs of the others have recovered.
+func withoutOutages(canary string, runs []trial) []trial {
+	others := make(map[string][]*trial) // by name; "" has all
+	for i := range runs {
+		if t := &runs[i]; t.program != canary {
+			others[t.Name], others[""] = append(others[t.Name], t), append(others[""], t)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(runs), func(t trial) bool {
+		peers := others[t.Name]
+		if peers == nil {
+			peers = others[""]
+		}
+		return t.program == canary && !t.FailsSince.IsZero() && !slices.ContainsFunc(peers, func(peer *trial) bool {
+			passed := !peer.Failed && (!peer.Underway || peer.Steps > t.Steps)
+			return passed && !peer.Updated.Before(t.FailsSince) && !peer.Updated.After(t.Updated)
+		})
+	})
 }
 
 // withoutBacklog leaves out the runs of other releases that have not yet passed the steps at which the canary fails.
@@ -173,7 +195,7 @@ func Troubles(c history.Canary) []history.Trouble {
 	}
 	return []history.Trouble{{
 		Kind: history.TroubleCanary, Title: fmt.Sprintf("the canary %s has stopped itself", c.Release), Name: c.Release, Count: 1, Oldest: c.Stopped,
-		Detail: c.Why + ". Stop its workers, then end or replace the canary.",
+		Detail: c.Why + ". Withdraw it or stop its workers, then end or replace the canary.",
 	}}
 }
 
@@ -189,13 +211,20 @@ func (x *Index) Describe(hub history.TaskHub, c history.Canary, parts []partitio
 	if c.IsSet() {
 		of(c.Release)
 	}
+	x.mu.RLock()
+	for _, program := range x.withdrawn[hub] {
+		of(program).Withdrawn = true
+	}
+	x.mu.RUnlock()
 	binders, canaryOrchestrates := make(map[history.Work][]string), false
 	for _, w := range x.cfg.Workers() {
-		if w.Hub != hub || w.Go.Stopping {
+		if w.Hub != hub || w.Go.Stopping && !w.Go.Withdrawn {
 			continue
 		}
 		u := of(w.Go.ShortProgram())
-		u.Workers++
+		if u.Workers++; u.Withdrawn {
+			continue
+		}
 		canaryOrchestrates = canaryOrchestrates || u.Release == c.Release && len(w.Names[history.OrchestratorWork]) > 0
 		note := func(kind int, name, version string) {
 			work := history.Work{Kind: history.WorkKind(kind), Name: name, Version: version}
@@ -246,7 +275,7 @@ func (x *Index) Describe(hub history.TaskHub, c history.Canary, parts []partitio
 	}
 	for _, program := range slices.Sorted(maps.Keys(uses)) {
 		switch u := uses[program]; {
-		case program == "":
+		case program == "" || u.Withdrawn:
 		case u.Open > 0:
 			u.Needed = "it has open runs"
 		case program == c.Release && c.Percent > 0 && !takesNoRuns:

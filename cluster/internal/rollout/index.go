@@ -36,11 +36,12 @@ type Index struct {
 
 	observing sync.Mutex // held by Observe, so that an older list of workers cannot replace a newer one
 
-	mu       sync.RWMutex // guards the fields below
-	known    map[name]use
-	present  map[name]*binders
-	left     map[name][]Host     // within crashPause, or a little more
-	programs map[hubRelease]Host // those of present and left
+	mu        sync.RWMutex // guards the fields below
+	known     map[name]use
+	present   map[name]*binders
+	left      map[name][]Host     // within crashPause, or a little more
+	programs  map[hubRelease]Host // those of present and left
+	withdrawn map[history.TaskHub][]string
 
 	// For [Index.Route]:
 	opened   time.Time

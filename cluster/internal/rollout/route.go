@@ -76,6 +76,14 @@ func (x *Index) SetCanaries(all map[history.TaskHub]history.Canary) {
 	}
 }
 
+// SetWithdrawn is called with the withdrawn releases of each new layout. It reports whether they have changed.
+func (x *Index) SetWithdrawn(all map[history.TaskHub][]string) (changed bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	changed, x.withdrawn = !maps.EqualFunc(x.withdrawn, all, slices.Equal), all
+	return changed
+}
+
 // Canaries returns the canaries of all task hubs. Do not change the map.
 func (x *Index) Canaries() map[history.TaskHub]history.Canary {
 	if all := x.canaries.Load(); all != nil {
@@ -244,7 +252,7 @@ func waitBecause(why reason.Reason) *Route {
 	return &Route{Wait: why.Mark(contract.Because(contract.ErrOtherRelease, why.Text()))}
 }
 
-// hostsFor returns the releases that take some work, and those that have left it within some time.
+// hostsFor returns the releases that take some work, and those that have left it within some time and are not withdrawn.
 func (x *Index) hostsFor(work history.Work, within time.Duration) (present, away []Host) {
 	if x.cfg.Nodes != nil {
 		present = x.cfg.Nodes(work)
@@ -254,7 +262,9 @@ func (x *Index) hostsFor(work history.Work, within time.Duration) (present, away
 	if b := x.present[nameOf(work)]; b != nil {
 		present = append(present, b.hosts...)
 	}
-	away, _ = split(x.left[nameOf(work)], func(h Host) bool { return time.Since(h.left) < within })
+	away, _ = split(x.left[nameOf(work)], func(h Host) bool {
+		return time.Since(h.left) < within && !slices.Contains(x.withdrawn[work.Hub], h.program)
+	})
 	return present, away
 }
 

@@ -20,8 +20,9 @@ func ReleasesCommand(p *cli.Program) *cobra.Command {
 		Use:   "releases",
 		Short: "Compare the releases of the Go workers, and show the canary",
 		Long: `Show each release of the Go workers of the task hub. OPEN counts the open runs that are
-on it. FAILURES says how many of its newest runs have failed, or are parked because of
-their code; with a canary, only runs count that began since it got its share.
+on it. FAILURES says how many of its newest runs have failed, are parked because of
+their code, or have a step that keeps failing. With a canary, only runs count that
+began since it got its share.
 The row "(others)" sums up nodes, and releases whose workers have left.`,
 		Example: "  reprise releases",
 		Args:    cobra.NoArgs,
@@ -37,6 +38,9 @@ The row "(others)" sums up nodes, and releases whose workers have left.`,
 		case len(r.All) == 0:
 			p.Note("the task hub has no Go workers")
 			return nil
+		}
+		if warning := fleet.Misnamed(r); warning != "" {
+			p.Note("%s", warning)
 		}
 		w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 		cli.Printf(w, "%s\n\nRELEASE\tWORKERS\tOPEN\tFAILURES\tSWITCH OFF\n", fleet.CanaryState(r.Canary))
@@ -97,7 +101,9 @@ it. After --end, each release takes any run that fits it.`,
 			return err
 		}
 		r.Canary = canaryAfter(canary, r.Canary)
-		if !end && !slices.ContainsFunc(fleet.Rows(r), func(row fleet.Row) bool { return row.Canary && row.Workers > 0 }) {
+		if warning := fleet.Misnamed(r); warning != "" {
+			p.Note("%s", warning)
+		} else if !end && !slices.ContainsFunc(fleet.Rows(r), func(row fleet.Row) bool { return row.Canary && row.Workers > 0 }) {
 			p.Note("no worker of release %q is connected yet; workers with any other name are not part of the canary", r.Canary.Release)
 		}
 		if t.Output == "json" {

@@ -1,0 +1,16 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// withdraw withdraws a release, or undoes that.
+func (h *Handler) withdraw(ctx context.Context, c *call) (answer, error) {
+	release, undo := c.path["release"], c.route.method == http.MethodDelete
+	c.about.Change = fmt.Sprintf("undo=%t release=%q", undo, history.ReleaseName(release))
+	return accepted, h.node.WithdrawRelease(ctx, c.ref.Hub, release, undo)
+}

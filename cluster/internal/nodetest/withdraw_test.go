@@ -1,0 +1,85 @@
+//go:build long
+
+package nodetest
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+)
+
+func (s *shop) withdraw(release string, undo bool) {
+	s.t.Helper()
+	if err := s.liveNode().WithdrawRelease(s.within(time.Minute), "default", release, undo); err != nil {
+		s.t.Fatal(err)
+	}
+	settleWork()
+}
+
+func TestAWithdrawnReleaseMakesRoomAtOnce(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		set := func(c history.Canary) error { return s.liveNode().SetCanary(s.within(time.Minute), "default", c) }
+		old := s.release("v1", "n1", nil)
+		s.canary("v2", 100, false)
+		bad := s.release("v2", "n2", nil)
+		settleWork()
+		open := s.sales("open", "waits", 5)
+		settleWork()
+		s.canary("v2", 0, false)
+		bad.moveTo(nil)
+		s.pay(open...)
+		settleWork()
+		if err := set(history.Canary{Release: "v3", Percent: 10}); !errors.Is(err, cluster.ErrHubRefused) {
+			t.Fatalf("the next canary after a kill: %v", err)
+		}
+		s.withdraw("v2\n", false)
+		s.allComplete(10*time.Second, open...)
+		s.wantOutcome("v1 v1", open...)
+		s.canary("v3", 10, false)
+		if err := set(history.Canary{Release: "v2", Percent: 10}); !errors.Is(err, cluster.ErrHubRefused) {
+			t.Errorf("a share for a withdrawn release: %v", err)
+		}
+
+		// It comes back, to a node that has restarted.
+		s.canary("", 0, false)
+		s.crash("n2")
+		s.start("n2", 3)
+		s.ready()
+		bad.moveTo(s.nodes["n2"])
+		time.Sleep(20 * time.Second) // it connects again
+		s.wantOutcome("v1 v1", s.sales("later", "quick", 10)...)
+		if _, uses := s.releases(); !uses["v2"].Withdrawn || uses["v2"].Workers != 1 || uses["v2"].Needed != "" {
+			t.Errorf("the releases are %+v", uses)
+		}
+
+		old.stop()
+		last := s.sales("last", "quick", 1)[0]
+		settleWork()
+		s.whySays(last, "withdrawn release v2")
+		s.withdraw("v2", true)
+		s.wantOutcome("v2 v2", last)
+	})
+}
+
+func TestTheAttemptsOfAWithdrawnReleaseMove(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var attempts atomic.Int32
+		s.canary("v2", 100, false)
+		s.retrying("v2", byPolicy, func() error { attempts.Add(1); return errors.New("broken") })
+		open := s.sales("open", "", 5)
+		settleWork()
+		s.withdraw("v2", false)
+		before := attempts.Load()
+		time.Sleep(5 * time.Second) // the back-off ends
+		s.whySays(open[0], "withdrawn release v2")
+		s.retrying("v1", byPolicy, func() error { return nil })
+		s.allComplete(10*time.Second, open...)
+		if c, _ := s.releases(); c.Percent != 0 || before == 0 || attempts.Load() != before {
+			t.Errorf("the canary is %+v; it had made %d attempts, and now %d", c, before, attempts.Load())
+		}
+	})
+}

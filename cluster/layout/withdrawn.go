@@ -1,0 +1,44 @@
+package layout
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// maxWithdrawn is how many withdrawn releases a task hub remembers.
+const maxWithdrawn = 16
+
+// IsWithdrawn reports whether the Go workers of a release must get no work.
+func (l *Layout) IsWithdrawn(hub history.TaskHub, release string) bool {
+	return slices.Contains(l.Withdrawn[hub], release)
+}
+
+// WithWithdrawn returns the layout in which a release is withdrawn, or is not any more. A withdrawn canary loses its
+// share, but stays the canary: so it gets no new runs from a node that still takes its workers for ready.
+func (l *Layout) WithWithdrawn(hub history.TaskHub, release string, withdrawn bool) (*Layout, error) {
+	all := slices.DeleteFunc(slices.Clone(l.Withdrawn[hub]), func(name string) bool { return name == release })
+	switch {
+	case l.Hubs[hub].Deleted:
+		return nil, ErrHubDeleted
+	case l.IsWithdrawn(hub, release) == withdrawn:
+		return l, nil
+	case l.Withdrawn[hub] == nil && len(l.Withdrawn) >= MaxHubs:
+		return nil, fmt.Errorf("%w: %d have withdrawn releases", ErrTooManyHubs, len(l.Withdrawn))
+	case withdrawn:
+		all = append(all[max(len(all)+1-maxWithdrawn, 0):], release)
+	}
+	return l.with(func(next *Layout) {
+		next.Withdrawn = map[history.TaskHub][]string{}
+		maps.Copy(next.Withdrawn, l.Withdrawn)
+		if next.Withdrawn[hub] = all; len(all) == 0 {
+			delete(next.Withdrawn, hub)
+		}
+		if c := l.Canaries[hub]; c.Release == release {
+			c.Percent, next.Canaries = 0, maps.Clone(l.Canaries)
+			next.Canaries[hub] = c
+		}
+	}), nil
+}

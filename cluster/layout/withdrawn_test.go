@@ -1,0 +1,20 @@
+package layout
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestATaskHubRemembersItsNewestWithdrawals(t *testing.T) {
+	l := &Layout{}
+	for i := range maxWithdrawn + 1 {
+		next, err := l.WithWithdrawn("shop", fmt.Sprint(i), true)
+		if err != nil || l.IsWithdrawn("shop", fmt.Sprint(i)) {
+			t.Fatalf("the older layout has %v: %v", l.Withdrawn, err)
+		}
+		l = next
+	}
+	if l.IsWithdrawn("shop", "0") || !l.IsWithdrawn("shop", "1") || l.IsWithdrawn("other", "1") {
+		t.Errorf("withdrawn are %v", l.Withdrawn)
+	}
+}

@@ -1,0 +1,53 @@
+package instances
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// WithdrawCommand returns "reprise withdraw".
+func WithdrawCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var undo bool
+	cmd := &cobra.Command{
+		Use:   "withdraw RELEASE",
+		Short: "Take all work from a bad release of the Go workers",
+		Long: `Take all work from a release of the Go workers, also from those that connect later.
+Running attempts may finish. Its open runs move to other releases that fit them.
+If it is the canary, it loses its share, and you can end or replace it at once.`,
+		Example: "  reprise withdraw v2\n  reprise withdraw v2 --undo",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || history.ReleaseName(args[0]) == "" {
+				return cli.Usage(`want the name of one release; "reprise releases" shows them`)
+			}
+			return nil
+		},
+	}
+	t.Flags(cmd)
+	cmd.Flags().BoolVar(&undo, "undo", false, "let the release take work again")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work"
+		if undo {
+			change, state = c.ReadmitRelease, "is not withdrawn"
+		}
+		if err := change(ctx, release); err != nil {
+			return err
+		}
+		if workers, err := c.Workers(ctx); err != nil {
+			p.Note("could not check the name of the release: %v", err)
+		} else if !slices.ContainsFunc(workers, func(w history.Worker) bool { return w.Go != nil && w.Go.ShortProgram() == release }) {
+			p.Note(`no worker of release %q is connected; "reprise releases" shows the names`, release)
+		}
+		if t.Output == "json" {
+			return p.PrintJSON(map[string]any{"release": release, "withdrawn": !undo})
+		}
+		return cli.Printf(p.Stdout, "The release %s %s.\n", release, state)
+	})
+	return cmd
+}
