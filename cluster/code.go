@@ -53,7 +53,7 @@ func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code
 		registry:      registry,
 	}
 	c.reasons.Store(&map[string]string{})
-	c.shapes, c.inputs = registry.EntityShapes(), registry.Inputs()
+	c.shapes, c.inputs = registry.EntityShapes(), executor.Inputs(registry)
 	c.entityCode = local.CodeID(programOf(cfg), xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
 	return c
 }

@@ -8,10 +8,12 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
+	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -45,6 +47,12 @@ func (n *Node) connectHosts() {
 	c.ReleaseName = n.releaseName
 	c.ReleaseOf, c.Older, c.Route = n.releaseOf, n.goIndex.Releases.Older, n.goIndex.Route
 	c.TookChild, c.Nearness = n.calls.CheckChild, n.nearness
+	c.NewFields = func(run rollout.Run, release uint64) *codecs.NewFields {
+		if found := n.calls.NewFields(run, release); found != nil && n.layouts.FormatLevel() >= history.EditionLevel {
+			return found
+		}
+		return nil
+	}
 	c.CallWorker = func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error) {
 		return n.gateway.Call(ctx, w, tether.Method(method), body)
 	}

@@ -104,6 +104,9 @@ type index struct {
 	byID       map[uint64]*code
 	activities map[activityKey]*activity
 	several    bool // of any activity
+	// withMessages has the orchestrators of the code that declares fields of messages.
+	withMessages map[string]bool
+	newFields    sync.Map // the answers of [Router.NewFields], by [reader]
 }
 
 type activityKey struct {
@@ -209,8 +212,11 @@ func (r *Router) planChange(codes map[codeKey]*code) {
 }
 
 func newIndex(codes map[codeKey]*code) *index {
-	x := &index{codes: codes, byID: make(map[uint64]*code), activities: make(map[activityKey]*activity)}
+	x := &index{codes: codes, byID: make(map[uint64]*code), activities: make(map[activityKey]*activity), withMessages: make(map[string]bool)}
 	for _, c := range codes {
+		for _, name := range c.Orchestrators {
+			x.withMessages[name] = x.withMessages[name] || len(c.Inputs.Messages) > 0
+		}
 		if x.byID[c.id] = c; c.retired {
 			continue
 		}

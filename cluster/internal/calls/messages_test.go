@@ -1,0 +1,38 @@
+package calls
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestWhichFieldsOfMessagesAreNew(t *testing.T) {
+	release := func(id uint64, name, paths string) *code {
+		inputs := history.Inputs{Messages: map[string]string{"paid": paths}, Executable: name}
+		return &code{id: id, Host: Host{Hub: "shop", Code: name, Release: name, Orchestrators: []string{"order"}, Inputs: inputs}}
+	}
+	for name, c := range map[string]struct {
+		change func(other *code)
+		want   []string
+	}{
+		"another release":     {func(*code) {}, []string{".discount"}},
+		"on a node":           {func(c *code) { c.Hub = "" }, []string{".discount"}},
+		"gone for long":       {func(c *code) { c.retired = true }, []string{".discount"}},
+		"the same executable": {func(c *code) { c.Inputs.Executable = "v1" }, []string{".cents", ".discount"}},
+		"the same fields":     {func(c *code) { c.Inputs.Messages["paid"] = ".cents" }, nil},
+		"the same release":    {func(c *code) { c.Release = "v1" }, nil},
+		"another task hub":    {func(c *code) { c.Hub = "bank" }, nil},
+		"another service":     {func(c *code) { c.Orchestrators = []string{"invoice"} }, nil},
+	} {
+		own, other := release(1, "v1", ".cents"), release(2, "v2", ".cents .discount")
+		c.change(other)
+		x := newIndex(map[codeKey]*code{own.key(): own, other.key(): other})
+		for last, onReplay := range [][]string{0: c.want, 1: nil, 2: c.want} {
+			got := x.newFieldsFor(reader{"shop", "order", own.id, uint64(last)})
+			if !slices.Equal(got.Of("paid", false), c.want) || !slices.Equal(got.Of("paid", true), onReplay) {
+				t.Errorf("%s, after release %d: got %v, want %v, and %v on replay", name, last, got, c.want, onReplay)
+			}
+		}
+	}
+}

@@ -1,0 +1,161 @@
+//go:build long
+
+package nodetest
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goworker"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+type (
+	fare        struct{ Cents int }
+	reducedFare struct{ Cents, Discount int }
+	fullFare    struct {
+		_ struct{} `reprise:"ignore=Discount"`
+		fare
+	}
+)
+
+func (f fare) total() int        { return f.Cents }
+func (f reducedFare) total() int { return f.Cents - f.Discount }
+
+const withDiscount, withStrayField = `{"Cents":100,"Discount":30}`, `{"Cents":100,"Discount":0,"Agent":"x"}`
+
+// bindRide binds a run that gets its fare in the way that its input names, and returns the total after "pay".
+func bindRide[F interface{ total() int }](r *reprise.Registry) {
+	event, update := reprise.NewEvent[F]("Fare").SkipInvalid(), reprise.NewUpdate[F, int]("fare")
+	reprise.Bind(r, reprise.NewOrchestrator[string, int]("ride"), func(o *reprise.Orchestration, way string) (_ int, err error) {
+		var got F
+		switch way {
+		case "event":
+			got, err = event.Await(o)
+		case "handle":
+			update.Handle(o, func(f F) (int, error) { got = f; return f.total(), nil })
+		case "receive":
+			asked, err := update.Receive(o).Await(o)
+			if err != nil {
+				return 0, err
+			}
+			got = asked.In
+			asked.Reply(got.total(), nil)
+		}
+		_, unpaid := salePay.Await(o)
+		return got.total(), cmp.Or(err, unpaid)
+	})
+}
+
+func (s *shop) rideWorker(release string, edition int, bind func(*reprise.Registry)) *testGoWorker {
+	r := reprise.NewRegistry(reprise.Edition(edition))
+	bind(r)
+	defer settleWork()
+	return s.goWorker(release, "n2", r, func(c *goworker.Config) { c.Program = release })
+}
+
+func (s *shop) ride(id, way string) leader.InstanceRef {
+	defer settleWork()
+	return s.launch(s.liveNode(), startOf("ride", id, way))
+}
+
+func (s *shop) raiseFare(ref leader.InstanceRef, data string) {
+	s.t.Helper()
+	req := leader.RaiseRequest{Instance: ref, Name: "fare", Data: history.Payload(data), Identity: leader.RequestIdentity{ID: "fare " + string(ref.ID), Sent: time.Now()}}
+	if err := s.liveNode().Raise(s.within(time.Minute), req); err != nil {
+		s.t.Fatal(err)
+	}
+	settleWork()
+}
+
+func (s *shop) wantFareTaken(ref leader.InstanceRef) {
+	s.t.Helper()
+	if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "taken "+string(ref.ID)); got != "70" || err != nil {
+		s.t.Errorf("the update of %s returned %s, %v; want 70", ref.ID, got, err)
+	}
+}
+
+func (s *shop) wantWaitForDiscount(refs ...leader.InstanceRef) {
+	s.t.Helper()
+	for _, ref := range refs {
+		a, err := s.liveNode().Why(s.within(time.Minute), ref)
+		if err != nil || !strings.Contains(a.String(), `are", because the code would drop the field "Discount"`) || !strings.Contains(fmt.Sprint(a.Advice), "end the canary") {
+			s.t.Errorf("why %s: %s %v, %v", ref.ID, a.String(), a.Advice, err)
+		}
+	}
+}
+
+func TestTheOldReleaseDropsNoFieldOfAMessage(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.rideWorker("v1", 2, bindRide[fare])
+		early, stray, event := s.ride("early", "event"), s.ride("stray", "event"), s.ride("event", "event")
+		updated := []leader.InstanceRef{s.ride("handle", "handle"), s.ride("receive", "receive")}
+		s.raiseFare(early, withDiscount) // no release reads it yet
+
+		s.canary("v2", 10, false)
+		s.rideWorker("v2", 2, bindRide[reducedFare])
+		s.raiseFare(stray, withStrayField)
+		s.raiseFare(event, withDiscount)
+		for _, ref := range updated {
+			if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "refused "+string(ref.ID)); err == nil || !strings.Contains(err.Error(), `field "Discount"`) {
+				t.Fatalf("the update of %s returned %s, %v", ref.ID, got, err)
+			}
+		}
+		s.crash("n1")
+		pass(20 * time.Second)
+		s.pay(early, stray, event)
+		s.wantOutcome("100", early, stray)
+		s.wantWaitForDiscount(event)
+
+		s.canary("", 0, false)
+		for _, ref := range updated {
+			s.wantFareTaken(ref)
+		}
+		s.pay(updated...)
+		s.wantOutcome("70", append(updated, event)...)
+	})
+}
+
+func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		older := s.rideWorker("v1", 2, bindRide[fare])
+		early := s.ride("early", "event")
+		s.raiseFare(early, withDiscount)
+		older.stop()
+
+		newer := s.rideWorker("v2", 2, bindRide[reducedFare])
+		rides := []leader.InstanceRef{s.ride("event", "event"), s.ride("handle", "handle"), s.ride("receive", "receive")}
+		s.raiseFare(rides[0], withDiscount)
+		s.wantFareTaken(rides[1])
+		s.wantFareTaken(rides[2])
+		newer.stop()
+
+		s.rideWorker("v1", 2, bindRide[fare])
+		if _, err := s.liveNode().Query(s.within(time.Minute), leader.QueryRequest{Instance: rides[0], Name: history.StackQuery}); err == nil {
+			t.Error("a query has replayed the event")
+		}
+		s.pay(append(rides, early)...)
+		s.wantOutcome("100", early) // it has never had the discount
+		pass(6 * time.Minute)
+		s.wantWaitForDiscount(rides...)
+
+		s.rideWorker("v3", 2, bindRide[fullFare])
+		s.wantOutcome("100", rides...)
+	})
+}
+
+func TestEdition1MayDropAFieldOfAMessage(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.rideWorker("v2", 1, bindRide[reducedFare]).stop()
+		s.rideWorker("v1", 1, bindRide[fare])
+		ref := s.ride("event", "event")
+		s.raiseFare(ref, withDiscount)
+		s.pay(ref)
+		s.wantOutcome("100", ref)
+	})
+}
