@@ -111,7 +111,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)
-	rewind.Finish(t, g.a.ID, history.MaxPlannedSteps)
+	rewind.Finish(t, g.a.ID)
 	return t, nil
 }
 

@@ -1,2 +1,2 @@
-// Package stepnames lists steps by name in the refusal and the preview of a rewind.
+// Package stepnames chooses the steps that the refusal and the preview of a rewind name.
 package stepnames

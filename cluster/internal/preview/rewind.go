@@ -78,7 +78,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
 		t.plan.Unused = nil // they may apply to the others
 	}
-	t.plan.shorten()
+	stepnames.Shorten(&t.plan.Plan)
 	p := t.out
 	if root.Rewind.Plan != nil { // a leader of release 0.5 makes none
 		p.Plan = &t.plan.Plan

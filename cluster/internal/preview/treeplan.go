@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // treePlan joins the plans of an instance and those below it.
@@ -37,38 +38,8 @@ func (p *treePlan) addChild(child *history.Plan) {
 	}
 	p.MoreSteps += child.MoreSteps
 	if len(p.Steps) > 20*history.MaxPlannedSteps { // until then, [treePlan.correct] finds the steps of all children
-		p.shorten()
+		stepnames.Shorten(&p.Plan)
 	}
-}
-
-// shorten leaves out the least important steps. Decisions go by name, so repetitions go before the first of their kind.
-func (p *treePlan) shorten() {
-	extra := len(p.Steps) - history.MaxPlannedSteps
-	if extra <= 0 {
-		return
-	}
-	seen, rank, order := make(map[[2]string]bool), make([]int, len(p.Steps)), make([]int, len(p.Steps))
-	for i, s := range p.Steps {
-		kind := [2]string{s.Name, string(s.Reason)}
-		if order[i], rank[i] = i, 2*importance(s); rank[i] > 0 && !seen[kind] {
-			seen[kind], rank[i] = true, rank[i]+3
-		}
-	}
-	slices.SortStableFunc(order, func(i, j int) int { return rank[j] - rank[i] })
-	for to, from := range slices.Sorted(slices.Values(order[:history.MaxPlannedSteps])) {
-		p.Steps[to] = p.Steps[from]
-	}
-	p.Steps, p.MoreSteps = p.Steps[:history.MaxPlannedSteps], p.MoreSteps+extra
-}
-
-func importance(s history.PlannedStep) int {
-	switch {
-	case s.Fate == history.FateDecide:
-		return 2
-	case s.Fate == history.FateRun || s.MayBeFrom:
-		return 1
-	}
-	return 0
 }
 
 // correct changes the step of a child that is not rewound after all. Its parent could not know that.

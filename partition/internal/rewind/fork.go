@@ -32,6 +32,6 @@ func (p *Past) ForkTable(of history.InstanceID, cut int64, undone []*Undo, choic
 		}
 		t.Steps = append(t.Steps, line)
 	}
-	Finish(t, of, history.MaxPlannedSteps)
+	Finish(t, of)
 	return t
 }

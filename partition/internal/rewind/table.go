@@ -1,11 +1,11 @@
 package rewind
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
@@ -54,7 +54,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		}
 	}
 	t.Unused = UnusedDecisions(w.Guard, append(marks, w.earlier...))
-	Finish(t, of, history.MaxPlannedSteps)
+	Finish(t, of)
 	return t
 }
 
@@ -187,35 +187,10 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 	return unused
 }
 
-// Finish names the instance of a table's steps, and leaves at most so many. The first step of each name and reason
-// stays, because decisions go by name. Then come the steps that run, those to be claimed, and the newest.
-func Finish(t *history.Plan, of history.InstanceID, most int) {
-	type group struct {
-		name   string
-		reason history.StepReason
-	}
-	seen, rank, order := make(map[group]bool), make([]int, len(t.Steps)), make([]int, len(t.Steps))
+// Finish names the instance of a table's steps, and bounds their number.
+func Finish(t *history.Plan, of history.InstanceID) {
 	for i := range t.Steps {
-		s := &t.Steps[i]
-		switch g := (group{s.Name, s.Reason}); {
-		case s.Fate != history.FateKeep && !seen[g], t.From != nil && s.Number == *t.From:
-			seen[g] = true
-		case s.Reason == history.ReasonUnclaimed:
-			rank[i] = 2
-		case s.Fate != history.FateKeep:
-			rank[i] = 1
-		default:
-			rank[i] = 2 + len(t.Steps) - i
-		}
-		s.Instance, order[i] = of, i
+		t.Steps[i].Instance = of
 	}
-	if len(order) <= most {
-		return
-	}
-	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(rank[i], rank[j]) })
-	all := t.Steps
-	t.Steps, t.MoreSteps = nil, t.MoreSteps+len(all)-most
-	for _, i := range slices.Sorted(slices.Values(order[:most])) {
-		t.Steps = append(t.Steps, all[i])
-	}
+	stepnames.Shorten(t)
 }
