@@ -106,10 +106,9 @@ func (w *rewinding) raiseGuard() error {
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
 	}
 	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
-	if w.r.guard = g; g.claims == nil {
-		return nil
+	if w.r.guard = g; g.claims != nil {
+		g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	}
-	g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	return w.keepReruns()
 }
 

@@ -219,13 +219,7 @@ func oldFailure(m *rewind.Mark) *history.Failure {
 
 // fail gives the code a failure as the outcome of a step.
 func (g *guarded) fail(id int32, m *rewind.Mark, f *history.Failure) {
-	var outcome history.Body = &history.TaskFailed{TaskID: id, Failure: f}
-	switch m.Step.Kind {
-	case history.StepChild:
-		outcome = &history.SubOrchestrationInstanceFailed{TaskID: id, Failure: f}
-	case history.StepCall:
-		outcome = &history.EntityOperationFailed{TaskID: id, Failure: f}
-	}
+	outcome := rewind.FailureOf(m.Step.Kind, id, f)
 	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, outcome)})
 }
 

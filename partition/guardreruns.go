@@ -32,6 +32,9 @@ func rerunStack(a Address, r *Record, s *history.PlannedStep, input uint64) []by
 func (w *rewinding) keepReruns() error {
 	heights, inline := make(map[string]int32), w.inlineBytes()
 	for _, step := range slices.Backward(w.Reruns()) {
+		if w.r.guard.claims == nil && step.Reopen(w.Guard) == nil {
+			continue
+		}
 		stack := rerunStack(w.a, w.r, step.Step, step.Input)
 		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), kept{Mark: step.Mark}, inline); err != nil {
 			return err

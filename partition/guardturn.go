@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"math"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -250,5 +251,6 @@ func (g *guarded) allowsLocal() bool {
 	before := *g.claims
 	defer func() { *g.claims = before }()
 	g.claims.Claim(g.local, g.choices)
-	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.holds(g.local)
+	overtaken := g.claims.IsOvertaken(g.local, math.MaxInt32, false, g.choices)
+	return g.localIsDone || g.local.KeepsFailure(g.choices) || !overtaken && !g.holds(g.local)
 }

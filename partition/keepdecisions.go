@@ -9,11 +9,11 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// keepDecisions keeps the decisions that the history loses.
+// keepDecisions keeps the decisions that the history loses, and the local activities that the guard must recognize.
 func (w *rewinding) keepDecisions() error {
 	inline := w.inlineBytes()
 	for _, d := range w.Past.InDecidedOrder() {
-		if d.Row < w.Cut || d.Skipped || d.Void {
+		if d.Row < w.Cut && (d.Local == nil || !w.MayBeRetried(d)) || d.Skipped || d.Void {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {

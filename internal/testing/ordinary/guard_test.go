@@ -2,7 +2,6 @@ package ordinary
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -184,15 +183,16 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 		}, rewinds: []rewound{{"run-again=mail", "parked: pay overtaken", "mail:1 ship:unpaid"}}},
 		"a new event leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
-			_ = w.do(o, "mail:1", "mail:2") // the run parks in the turn of the last result, which the event then joins
+			// One service answers in order. So the run parks in the turn of the last result, which the event then joins.
+			_ = w.do(o, "pay:1", "pay:2")
 			event := approved.Receive(o)
 			if err := o.WaitUntil(func() bool { return first.Done() || event.Done() }); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
 				return err
 			}
 			return errors.Join(w.do(o, "pay:B"), errorOf(first.Await(o)))
 		}, rewinds: []rewound{
-			{"", "parked: pay unclaimed", "mail:1 mail:2 pay:B"},
-			{"approve", "parked: pay overtaken", "mail:1 mail:2 pay:B"},
+			{"", "parked: pay unclaimed", "pay:1 pay:2 pay:B"},
+			{"approve", "parked: pay overtaken", "pay:1 pay:2 pay:B"},
 		}},
 		"another result leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
@@ -313,28 +313,38 @@ func TestAParkedRunShowsItsOldSteps(t *testing.T) {
 }
 
 func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
-	again := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 10 * time.Second, true })
-	simulated(t, func(t *testing.T, r *registry) {
-		w := newOutage(r, asActivity)
-		card := activity(r, "card", func(context.Context, none) (none, error) {
-			if time.Sleep(time.Second / 2); !w.repaired.Load() { // so it fails before the timer
-				return none{}, errors.New("unavailable")
-			}
-			w.effects.add("card")
-			return none{}, nil
-		})
-		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
-			card.Start(o, none{}, again)
-			return none{}, cmp.Or(o.Sleep(time.Second), w.do(o, "pay:B", "ship:1!"))
-		})
-		c := start(t, r)
-		run(t, c, order, "a", none{})
-		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
-		w.repaired.Store(true)
-		must(t, c.Rewind(t.Context(), "a", ""))
-		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
-		expect(t, "without a decision", fmt.Sprint(stateOf(t, c), w.effects.all()), "parked: card overtaken[pay:B ship:1]")
-		rewindWith(t, c, history.RunAgain, "card")
-		expect(t, "with one", fmt.Sprint(stateOf(t, c), w.effects.all()), "Completed[pay:B ship:1 card]")
-	})
+	replace := func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(2*time.Second), w.do(o, "pay:B", "ship:1!")); err != nil {
+			return err
+		}
+		return o.WaitUntil(first.Done)
+	}
+	parked := rewound{"", "parked: pay overtaken", "pay:B ship:1"}
+	for name, rewinds := range map[string][]rewound{
+		"it may run":            {parked, {"run-again=pay", "Completed", "pay:A pay:B ship:1"}},
+		"it keeps its failure":  {parked, {"keep-failure=pay", "Completed", "pay:B ship:1"}},
+		"decided beforehand":    {{"keep-failure=pay", "Completed", "pay:B ship:1"}},
+		"after an early rewind": {{"unrepaired", "Failed", "pay:B"}, parked},
+	} {
+		t.Run(name, rewindStory{code: replace, rewinds: rewinds}.run)
+	}
+}
+
+func TestAKeptFailureIsNotRetried(t *testing.T) {
+	endInBackOff := func(w *outage, o *orch) error {
+		mail := w.do(o, "mail:1!")
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(2*time.Second), w.do(o, "pay:B"), mail); err != nil {
+			return err
+		}
+		return o.WaitUntil(first.Done)
+	}
+	t.Run("decided beforehand", rewindStory{code: endInBackOff, rewinds: []rewound{
+		{"run-again=mail keep-failure=pay", "Completed", "mail:1 pay:B"},
+	}}.run)
+	t.Run("decided when it has parked", rewindStory{code: endInBackOff, rewinds: []rewound{
+		{"", "parked: pay unclaimed", "pay:B"},
+		{"run-again=mail keep-failure=pay", "Completed", "mail:1 pay:B"},
+	}}.run)
 }

@@ -29,25 +29,29 @@ var (
 	approved      = reprise.NewEvent[none]("approved")
 )
 
-// outage has the steps pay, ship, mail and refund. An input that ends with ! fails until the repair.
+// outage has the steps pay, ship, mail and refund. An input that ends with ! fails until the repair. So does one that
+// ends with ?, and the code retries that.
 type outage struct {
 	repaired atomic.Bool
 	effects  ledger[string]
 	steps    map[string]reprise.Doer[string, none]
-	starts   map[string]func(*orch, string) reprise.Future[none]
+	starts   map[string]func(*orch, string, reprise.Retries) reprise.Future[none]
 	refund   reprise.Undoer[string]
 	note     func(o *orch, text string) error // a signal
 }
 
 func newOutage(r *registry, form string) *outage {
-	w := &outage{steps: map[string]reprise.Doer[string, none]{}, starts: map[string]func(*orch, string) reprise.Future[none]{}}
+	w := &outage{steps: map[string]reprise.Doer[string, none]{}, starts: map[string]func(*orch, string, reprise.Retries) reprise.Future[none]{}}
 	service := reprise.NewEntity[int]("service")
 	for _, name := range []string{"pay", "ship", "mail", "refund", "note"} {
 		act := func(in string) (none, error) {
 			if strings.HasSuffix(in, "!") && !w.repaired.Load() {
 				return none{}, reprise.NonRetryable(errors.New("unavailable"))
 			}
-			w.effects.add(name + ":" + strings.TrimSuffix(in, "!"))
+			if strings.HasSuffix(in, "?") && !w.repaired.Load() {
+				return none{}, errors.New("busy")
+			}
+			w.effects.add(name + ":" + strings.TrimRight(in, "!?"))
 			return none{}, nil
 		}
 		var opts []reprise.ActivityOption
@@ -61,12 +65,14 @@ func newOutage(r *registry, form string) *outage {
 		switch form {
 		case asChild:
 			child := orchestrator(r, name, func(o *orch, in string) (none, error) { return a.Call(o, in) })
-			w.steps[name], w.starts[name] = child, func(o *orch, in string) reprise.Future[none] { return child.Start(o, in) }
+			w.steps[name], w.starts[name] = child, func(o *orch, in string, retry reprise.Retries) reprise.Future[none] { return child.Start(o, in, retry) }
 		case asCall:
 			w.steps[name] = operation.On(service.Key(name))
-			w.starts[name] = func(o *orch, in string) reprise.Future[none] { return operation.Start(o, service.Key(name), in) }
+			w.starts[name] = func(o *orch, in string, retry reprise.Retries) reprise.Future[none] {
+				return operation.Start(o, service.Key(name), in, retry)
+			}
 		default:
-			w.steps[name], w.starts[name] = a, func(o *orch, in string) reprise.Future[none] { return a.Start(o, in) }
+			w.steps[name], w.starts[name] = a, func(o *orch, in string, retry reprise.Retries) reprise.Future[none] { return a.Start(o, in, retry) }
 		}
 		switch name {
 		case "refund":
@@ -81,7 +87,11 @@ func newOutage(r *registry, form string) *outage {
 // start starts a step such as "pay:A".
 func (w *outage) start(o *orch, step string) reprise.Future[none] {
 	name, in, _ := strings.Cut(step, ":")
-	return w.starts[name](o, in)
+	var retry reprise.Retries
+	if strings.HasSuffix(in, "?") {
+		retry = reprise.RetryWith(func(r reprise.RetryContext) (time.Duration, bool) { return 10 * time.Second, r.Attempt < 3 })
+	}
+	return w.starts[name](o, in, retry)
 }
 
 // do takes steps until one fails.

@@ -68,7 +68,10 @@ func (w *Plan) Claims() *Claims {
 		if m.Again && slices.ContainsFunc(s, w.IsResumed) {
 			c.Ask(m)
 		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
-			c.watched = s.number()
+			c.watched = max(c.watched, s.number())
+		}
+		if s[0].Local != nil && w.MayBeRetried(s.last()) { // its host asks the leader only while there are claims
+			c.watched, needed = never, true
 		}
 		// The code may cancel it again, when it gets the result that has won the race.
 		mayLose := m.woken != never || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
@@ -93,9 +96,7 @@ func (m *Mark) Reopen(g *history.Guard) *Claims {
 	if !m.dormant || m.Has(history.RunAgain, g) {
 		return nil
 	}
-	c := newClaims(m.rewind)
-	c.reached = m.woken
-	return c
+	return newClaims(m.rewind)
 }
 
 // Recount sets the unclaimed steps. marks are those of all steps for which the code has not asked yet.
@@ -168,7 +169,7 @@ func (c *Claims) Wake(last int32) { c.wokenAt = last }
 // IsOvertaken reports whether the code may have replaced a step that runs again, although it still asks for it. id is
 // the decision that does, and asksForMore says that the code asks for a new step, too.
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
-	passed := m.woken <= c.reached || m.woken <= c.asked && m.Step.Before != history.WasUndone
+	passed := m.dormant || m.woken <= c.reached || m.woken <= c.asked && m.Step.Before != history.WasUndone
 	return m.Again && !m.Has(history.RunAgain, g) && (passed || id <= c.overtaken || m.reordered && asksForMore)
 }
 

@@ -37,6 +37,7 @@ type Decision struct {
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
 	retries, retriedBy *Decision
+	backOffs           []*Decision // the timers that may lead to its next try
 }
 
 // IsOpen reports whether the instance waited for the outcome of a decision before an episode.
@@ -153,6 +154,17 @@ func OutcomeFor(body history.Body, id int32) history.Body {
 		return &history.EntityOperationFailed{TaskID: id, Failure: b.Failure}
 	}
 	return body
+}
+
+// FailureOf returns the outcome with which a step fails.
+func FailureOf(kind history.StepKind, id int32, f *history.Failure) history.Body {
+	switch kind {
+	case history.StepChild:
+		return &history.SubOrchestrationInstanceFailed{TaskID: id, Failure: f}
+	case history.StepCall:
+		return &history.EntityOperationFailed{TaskID: id, Failure: f}
+	}
+	return &history.TaskFailed{TaskID: id, Failure: f}
 }
 
 // firstTry returns the decision with which its step began.

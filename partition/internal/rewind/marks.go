@@ -26,8 +26,8 @@ type Mark struct {
 	after, woken int32
 	// reordered is set if a timer or a message has followed its outcome. Now it comes first.
 	reordered bool
-	// dormant is set for an overtaken activity that has failed before the cut. The history does not say whether a timer
-	// is its back-off, so the claims do not wait for it; see [Mark.Reopen].
+	// dormant is set for an overtaken step that has failed before the cut. The history does not say whether a timer is
+	// its back-off, so the code may ask for it at any time, or never; see [Mark.Reopen].
 	dormant bool
 }
 
@@ -132,13 +132,13 @@ func (w *Plan) markSteps() {
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
 		}
-		if m.Step.Kind == history.StepLocal {
+		if m.Step.Kind == history.StepLocal && !w.backsOffAtCut(last) {
 			continue // nothing else happens while it runs
 		}
 		switch next := s.first().Row + 1; {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
-		case last.Failed() && !blamed[last] && end != gaveUp: // the code may have gone past it, whatever has woken it
+		case last.Failed() && !blamed[last] && end != gaveUp, last.Local != nil: // the code may have gone past it, whatever has woken it
 			m.woken = order.first[next]
 		default:
 			m.woken = order.wokenFrom(next)
@@ -201,8 +201,8 @@ func (o order) wokenFrom(row int64) int32 {
 	return never
 }
 
-// Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, or is the
-// failed call of an entity.
+// Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, is the
+// failed call of an entity, or is a call or a child that [Plan.MayBeRetried].
 type Rerun struct {
 	*Mark
 	// Input is a hash of it. It is 0 if the name is enough, because no step in force has that name.
@@ -216,8 +216,10 @@ func (w *Plan) Reruns() (all []Rerun) {
 		inForce[m.Step.Name] = inForce[m.Step.Name] || m.InForce
 	}
 	for _, s := range w.steps {
-		if m, d := w.marks[s.first()], s[0]; m.Again && d.Row >= w.Cut && (d.Void || m.Step.Kind == history.StepCall) {
-			if all = append(all, Rerun{Mark: m}); inForce[m.Step.Name] {
+		m, d := w.marks[s.first()], s[0]
+		retried := d.Tries == nil && d.IsWork() && w.MayBeRetried(d)
+		if retried || m.Again && d.Row >= w.Cut && (d.Void || m.Step.Kind == history.StepCall) {
+			if all = append(all, Rerun{Mark: m}); retried || inForce[m.Step.Name] {
 				all[len(all)-1].Input = d.request().input
 			}
 		}

@@ -86,6 +86,10 @@ func (d *Decision) keptFailure() *history.Failure {
 		f = new(*f)
 		f.MayHaveActed = true
 	}
+	if f != nil && d.Tries == nil && d.lacksNextTry() { // that try would be a new step, and act
+		f = new(*f)
+		f.NonRetriable = true
+	}
 	return f
 }
 
