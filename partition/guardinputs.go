@@ -37,7 +37,7 @@ func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
 	}
 	old, reruns := make(map[name][]oldStep), rerunsPrefix(g.a, g.r.Execution)
 	add := func(s oldStep) bool {
-		if s.hasInput() || bytes.HasPrefix(s.key, reruns) {
+		if (s.hasInput() || bytes.HasPrefix(s.key, reruns)) && !s.Mark.IsDormant() {
 			old[nameOf(s.Mark)] = append(old[nameOf(s.Mark)], oldStep{s.key, &kept{Mark: s.Mark}})
 		}
 		return true

@@ -32,7 +32,7 @@ func rerunStack(a Address, r *Record, s *history.PlannedStep, input uint64) []by
 func (w *rewinding) keepReruns() error {
 	heights, inline := make(map[string]int32), w.inlineBytes()
 	for _, step := range slices.Backward(w.Reruns()) {
-		if w.r.guard.claims == nil && step.Reopen(w.Guard) == nil {
+		if w.r.guard.claims == nil && !step.IsDormant() {
 			continue
 		}
 		stack := rerunStack(w.a, w.r, step.Step, step.Input)

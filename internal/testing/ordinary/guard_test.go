@@ -329,6 +329,28 @@ func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
 	} {
 		t.Run(name, rewindStory{code: replace, rewinds: rewinds}.run)
 	}
+	t.Run("in its second back-off", rewindStory{code: func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(2*time.Second), w.do(o, "pay:B"), o.Sleep(13*time.Second), choose(w, errors.New("a bug"), nil)); err != nil {
+			return err
+		}
+		return o.WaitUntil(first.Done)
+	}, rewinds: []rewound{{"", "parked: pay overtaken", "pay:B"}}}.run)
+	t.Run("nothing has replaced it", rewindStory{code: func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(15*time.Second), choose(w, errors.New("a bug"), nil)); err != nil {
+			return err
+		}
+		return o.WaitUntil(first.Done)
+	}, rewinds: []rewound{{"", "Completed", "pay:A"}}}.run)
+	t.Run("in a redo", rewindStory{code: func(w *outage, o *orch) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		if _, err := reprise.Step(o, &saga, w.steps["mail"], w.refund, "1").Await(o); err != nil {
+			return err
+		}
+		return replace(w, o)
+	}, rewinds: []rewound{{"undone=redo", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"}}}.run)
 }
 
 func TestAKeptFailureIsNotRetried(t *testing.T) {

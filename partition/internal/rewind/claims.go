@@ -70,7 +70,7 @@ func (w *Plan) Claims() *Claims {
 		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
 			c.watched = max(c.watched, s.number())
 		}
-		if s[0].Local != nil && w.MayBeRetried(s.last()) { // its host asks the leader only while there are claims
+		if m.Step.Kind == history.StepLocal && m.woken != never && (m.dormant || w.reruns(s)) { // its host asks the leader only while there are claims
 			c.watched, needed = never, true
 		}
 		// The code may cancel it again, when it gets the result that has won the race.

@@ -37,7 +37,7 @@ type Decision struct {
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
 	retries, retriedBy *Decision
-	backOffs           []*Decision // the timers that may lead to its next try
+	backOff            backOff // of a try that has failed
 }
 
 // IsOpen reports whether the instance waited for the outcome of a decision before an episode.

@@ -64,7 +64,7 @@ func (w *Plan) settleLocals() {
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}
-			d.Settled = d.Row < w.failedIn && !w.backsOffAtCut(d) || d.Row == w.failedIn && before
+			d.Settled = d.Row < w.failedIn && !d.backsOffAtCut() || d.Row == w.failedIn && before
 		}
 		wentOn = wentOn || d.Row == w.failedIn && d.Undo == nil && d.HasResult()
 	}

@@ -81,6 +81,9 @@ func (m *Mark) Has(c history.Choice, g *history.Guard) bool {
 	return g.Chooses(c, m.Step.Number, m.Step.Name)
 }
 
+// IsDormant reports whether the step is from before the cut, and the code can at most retry it.
+func (m *Mark) IsDormant() bool { return m.dormant }
+
 // KeepsFailure reports whether the operator has chosen not to run the step again. m may be nil.
 func (m *Mark) KeepsFailure(g *history.Guard) bool {
 	return m != nil && m.Again && m.Step.Before != history.WasUndone && m.Has(history.KeepFailure, g)
@@ -98,6 +101,7 @@ func (w *Plan) MarkOf(d *Decision) *Mark {
 func (w *Plan) markSteps() {
 	p := w.Past
 	order, undos, gaveUp := p.order(), p.undosByStep(), p.gaveUpIn()
+	chains := w.chains()
 	blamed := w.wrapped
 	if w.readsText() {
 		failures, _ := p.failures()
@@ -132,13 +136,18 @@ func (w *Plan) markSteps() {
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
 		}
-		if m.Step.Kind == history.StepLocal && !w.backsOffAtCut(last) {
+		passed := !blamed[last] && end != gaveUp // the code may have gone past it, whatever has woken it
+		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) {
 			continue // nothing else happens while it runs
 		}
-		switch next := s.first().Row + 1; {
+		next := s.first().Row + 1
+		if last.backsOffAtCut() {
+			next = chains.firstTry(s).Row + 1
+		}
+		switch {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
-		case last.Failed() && !blamed[last] && end != gaveUp, last.Local != nil: // the code may have gone past it, whatever has woken it
+		case passed && (last.Failed() || m.Step.Kind == history.StepLocal):
 			m.woken = order.first[next]
 		default:
 			m.woken = order.wokenFrom(next)
@@ -148,7 +157,7 @@ func (w *Plan) markSteps() {
 		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
 			m.woken = min(m.woken, max(order.first[end], s.number()+1))
 		}
-		m.dormant = !w.reruns(s) && m.woken <= w.steps[len(w.steps)-1].number()
+		m.dormant = !w.reruns(s) && m.woken <= chains.lastBesides(s)
 	}
 }
 

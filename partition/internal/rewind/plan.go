@@ -44,13 +44,13 @@ func NewPlan(p *Past, o Options) (w *Plan, err error) {
 	w = &Plan{Past: p, Options: o, steps: p.steps(), wrapped: p.wrapped(failures), waits: make(map[int64]bool)}
 	w.Way, err = p.WayBack(o)
 	w.voidUndone(o.Choice)
-	if o.Guard != nil {
-		p.findBackOffs()
-	}
 	for _, d := range p.Decisions {
 		if d.Body.Kind() == history.KindTimerCreated && d.IsOpen(w.Cut) {
 			w.waits[d.Row] = true
 		}
+	}
+	if o.Guard != nil {
+		w.findBackOffs()
 	}
 	return w, NotRewindable(err)
 }

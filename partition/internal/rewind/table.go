@@ -2,7 +2,6 @@ package rewind
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
@@ -173,8 +172,9 @@ func (m *Mark) whyRun() history.StepReason {
 // UnusedDecisions returns those that apply to none of the steps.
 func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision) {
 	for _, d := range g.With().Decisions {
+		alone := &history.Guard{Decisions: []history.Decision{d}}
 		applies := func(m *Mark) bool {
-			named := m.Step.Name == d.Step || strconv.Itoa(int(m.Step.Number)) == d.Step
+			named := m.Has(d.Choice, alone)
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
 				return named && m.InForce
 			}

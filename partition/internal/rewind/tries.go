@@ -86,7 +86,7 @@ func (d *Decision) keptFailure() *history.Failure {
 		f = new(*f)
 		f.MayHaveActed = true
 	}
-	if f != nil && d.Tries == nil && d.lacksNextTry() { // that try would be a new step, and act
+	if f != nil && d.Tries == nil && d.backOff.unfired { // the next try would be a new step, and act
 		f = new(*f)
 		f.NonRetriable = true
 	}

@@ -135,7 +135,7 @@ func (w *Plan) keepSettled() {
 				}
 			}
 			later[t], d.Settled = true, t.Failure != nil
-		} else if d.Settled && d.lacksNextTry() && w.keepsFailure(d) {
+		} else if d.Settled && d.backOff.unfired {
 			d.Outcome = new(*d.Outcome)
 			d.Outcome.Body = FailureOf(KindOf(d.Body), d.ID, d.keptFailure())
 		}

@@ -205,6 +205,9 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if above := rewindways.Above(plan); above != nil {
 		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + waysText(r.p, r.c, id, "Otherwise", ways)
 	}
+	if slices.Contains(plan.Objections, history.ObjectionLock) || slices.Contains(plan.Objections, history.ObjectionTooLarge) {
+		r.p.Note("a restart repeats all steps under new keys; if that would pay twice, finish the work by hand")
+	}
 	if refused {
 		return waysText(r.p, r.c, id, "Possible instead", ways)
 	}
