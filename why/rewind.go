@@ -63,6 +63,9 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	}
 	answer.Sentences = append(answer.Sentences, aboutUndone(p.Undone)...)
 	if answer.Plan = p.Plan; p.Plan == nil {
+		if rewindways.Refused(p) {
+			answer.Sentences = append(answer.Sentences, "A plain rewind is refused.")
+		}
 		answer.Advice = append(answer.Advice, a.dryRun(f))
 		return nil
 	}
@@ -113,7 +116,7 @@ func safestRewind(try rewindways.Try) (rewindways.Way, history.Preview, error) {
 	guarded := rewindways.Way{Change: history.Change{Action: history.Rewind, Guard: &history.Guard{}}}
 	g, err := try(guarded.Change)
 	if err != nil || g.Plan == nil || slices.Contains(g.Plan.Objections, history.ObjectionOldWorker) {
-		return plain, p, err
+		return plain.WithoutGuard(g.Plan), p, err
 	}
 	return guarded, g, nil
 }

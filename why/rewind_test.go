@@ -93,6 +93,19 @@ func TestUpgradeIsAdvisedBeforeRepeats(t *testing.T) {
 	}
 }
 
+func TestUpgradeIsAdvisedBeforeARewindThatNothingChecks(t *testing.T) {
+	preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
+		if c.Guard != nil {
+			return history.Preview{Refusal: "no"}, nil
+		}
+		return history.Preview{Plan: &history.Plan{}}, nil
+	}
+	a := (advisor{id: "a"}).onFailed(Facts{Failure: &history.Failure{}, Preview: preview})
+	if text := a.Advice[1].Text; !strings.Contains(text, "Upgrade the cluster first") || !strings.Contains(text, "act twice") {
+		t.Error(text)
+	}
+}
+
 func TestUndoneStepsAreNamedWithoutAPlan(t *testing.T) {
 	preview := func(history.InstanceID, history.Change) (history.Preview, error) {
 		return history.Preview{Refusal: "no", Undone: []history.UndoneStep{{Step: "pay"}}}, nil

@@ -76,7 +76,9 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 		n.WithParent++
 		return nil
 	}
-	n.add(p, n.change.Guard)
+	if n.add(p, n.change.Guard); p.Plan == nil {
+		n.Unplanned++
+	}
 	switch {
 	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p):
 		for _, child := range rewindways.KeptFailed(p.Plan) {

@@ -25,6 +25,8 @@ type Result struct {
 	MayPark int64 `json:"mayPark,omitempty"`
 	// Unguarded counts the plans without a guard.
 	Unguarded int64 `json:"-"`
+	// Unplanned counts the previews that have no plan, as those of release 0.5.
+	Unplanned int64 `json:"-"`
 	// Parked is set if any of the runs is parked.
 	Parked bool `json:"-"`
 	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, and that are kept, each

@@ -83,6 +83,11 @@ func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	return Check(w.answers(p.Plan, upgrade), try)
 }
 
+// WithoutGuard adds the warning for a cluster that must be upgraded for a guard. refused is the guarded plan, or nil.
+func (w Way) WithoutGuard(refused *history.Plan) Way {
+	return w.with(upgradeText(refused)).with(risks[history.ObjectionUnguarded])
+}
+
 // Check previews ways, and returns what [Way.Accepted] makes of them.
 func Check(ways []Way, try Try) (all []Way, err error) {
 	for _, w := range ways {
@@ -200,7 +205,9 @@ func (w Way) Advice() (text string, flags []string) {
 }
 
 func (w Way) with(text string) Way {
-	w.Texts = append(slices.Clip(w.Texts), text)
+	if !slices.Contains(w.Texts, text) {
+		w.Texts = append(slices.Clip(w.Texts), text)
+	}
 	return w
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // Shorten leaves at most [history.MaxPlannedSteps] in a plan. The first step of each name and reason stays, because
-// decisions go by name. Then come the steps that run, those to be claimed, and the newest.
+// decisions go by name. Then come the steps that run, those to be claimed, and the newest of the run itself.
 func Shorten(p *history.Plan) {
 	all := p.Steps
 	if len(all) <= history.MaxPlannedSteps {
@@ -28,6 +28,8 @@ func Shorten(p *history.Plan) {
 			rank[i] = 2
 		case s.Fate != history.FateKeep:
 			rank[i] = 1
+		case s.Instance != all[0].Instance:
+			rank[i] = 3 + len(all)
 		default:
 			rank[i] = 2 + len(all) - i
 		}

@@ -27,7 +27,7 @@ func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
 	}
 	s := consequences{"It was rewound already, and does not go back again. Its code is tried again, and it parks if it still needs a decision."}
 	s.ofGuard(g, f.Rewind.Plan)
-	if len(s) > 1 && f.Rewind.Plan.Stage == history.PlanParked {
+	if len(s) > 1 {
 		s.add("The plan shows the steps before these decisions.")
 	}
 	if f.Instance.Status == history.Suspended {

@@ -84,7 +84,7 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 	kept, both := slices.Repeat([]history.PlannedStep{{Fate: history.FateKeep}}, history.MaxPlannedSteps-1), []history.Decision{mail, typo}
 	root := failed("root", history.Plan{Guarded: true, Steps: kept, Unused: both}, "child")
 	child := failed("child", history.Plan{Guarded: true, MoreSteps: 5, Unused: both[1:], Steps: []history.PlannedStep{
-		{Fate: history.FateKeep}, {Name: "pay", Fate: history.FateDecide, MayBeFrom: true},
+		{Instance: "child", Fate: history.FateKeep}, {Instance: "child", Name: "pay", Fate: history.FateDecide, MayBeFrom: true},
 	}})
 	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
 		p, err := Rewind(t.Context(), root, "", given, Source{

@@ -171,7 +171,9 @@ func (r rewind) noteParkedChildren(ctx context.Context, id history.InstanceID) {
 		return
 	}
 	f := client.Filter{Parent: id, WaitsFor: history.WaitsForDecision.String()}
-	if page, err := readPage(ctx, r.c, f, 1, nil); err != nil {
+	if page, err := readPage(ctx, r.c, f, 1, nil); errors.Is(err, client.ErrInvalid) {
+		return // a node of release 0.5 does not know the filter, and nothing parks beside it
+	} else if err != nil {
 		r.p.Note("could not look for parked sub-orchestrations: %v", err)
 	} else if len(page.Instances) > 0 {
 		r.p.Note("a decision for %s does not reach its parked sub-orchestrations; see their choices:\n  %s %s --dry-run", id, r.p.Hint(r.c, "rewind"), filterText(f))

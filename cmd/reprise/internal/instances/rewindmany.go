@@ -32,7 +32,10 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 		}
 	}
 	if n.NeedRepeats > n.Objections[history.ObjectionUnguarded] {
-		p.Note("%d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
+		p.Note("in all, %d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
+	}
+	if n.Unplanned > 0 && len(n.Steps) > 0 {
+		p.Note("%d of them have no plan, so the table lacks their steps; plans and guards need a finished upgrade", n.Unplanned)
 	}
 	if n.MayPark > 0 {
 		p.Note("%d of them may need a decision", n.MayPark)
