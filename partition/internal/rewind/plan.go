@@ -49,6 +49,9 @@ func NewPlan(p *Past, o Options) (w *Plan, err error) {
 			w.waits[d.Row] = true
 		}
 	}
+	if o.Guard != nil {
+		w.findBackOffs()
+	}
 	return w, NotRewindable(err)
 }
 
