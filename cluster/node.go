@@ -144,12 +144,13 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 		return nil, err
 	}
 	runner, checked := &jobRunner{}, preflightNames(registry)
-	registry = registry.With(jobs.Registry(runner)).With(schedules.Registry())
+	var n *Node
+	registry = registry.With(jobs.Registry(runner)).With(schedules.RegistryAt(func(level int) bool { return n.layouts.AtLevel(level) }))
 	if err := registry.Err(); err != nil {
 		return nil, err
 	}
 	budget := memory.OfNode(ctx, cfg.Memory).Budget()
-	n := &Node{
+	n = &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), self: peer.NodeID(cfg.Name), process: rand.Uint64() | 1,
 		code: newCode(registry, cfg, budget), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
 		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr}, queuesDeclared: make(chan struct{}),
@@ -427,7 +428,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized, KeepFailedSignals: n.keepsFailedSignals,
 		CountBuffered: n.layouts.CountBuffered, StoreOnce: n.layouts.StoreOnce, Paused: n.paused, Freeze: n.freezeState, FlowControl: n.layouts.FlowControl,
-		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs,
+		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.scheduledRuns().LastResults,
 	}
 	if n.cfg.Dev {
 		cfg.Dev, cfg.Warden = true, nil
