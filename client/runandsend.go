@@ -22,7 +22,8 @@ import (
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
 // refers to the run that got the event. With [WithID], that can be a run of another orchestrator.
 //
-// To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. To replace a run with another
+// To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. In edition 2, that run also
+// gets the event if the open one completes without taking it. To replace a run with another
 // status deletes its failure, and the events that it has accepted and not handled. Rewind a failed run instead.
 //
 // If the instance has ended and is not replaced, the error is both [ErrExists] and [ErrEnded]. Other errors: those of
@@ -40,7 +41,8 @@ func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orche
 }
 
 // RunAndUpdate is like [RunAndRaise] for an update, and waits for the reply; see [Update]. A new run stays if its code
-// refuses the update or fails it. Then the handle is valid beside the error.
+// refuses the update or fails it. Then the handle is valid beside the error. An update moves on to the next run in all
+// editions, and the handle then refers to that run.
 func RunAndUpdate[In, Out, U, R any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, u reprise.Update[U, R], in U, opts ...StartOption) (h Handle[Out], out R, err error) {
 	s, err := newSending(c, d, input, "input of update %q", u.Name(), in, opts)
 	if err != nil {

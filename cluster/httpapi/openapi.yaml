@@ -465,6 +465,7 @@ components:
               bytes: {type: integer}
               more: {type: integer}
               skipped: {type: string}
+              replaced: {type: boolean, description: It came to an earlier run that a start has replaced.}
     Event:
       type: object
       properties:

@@ -125,10 +125,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 			return err
 		}
 	}
-	started := &history.ExecutionStarted{
-		Name: r.Name, Version: r.Version, Input: r.Input, ExecutionID: r.Execution,
-		ScheduledStart: r.ScheduledStart, Trace: r.Trace, Tags: r.Tags, Queue: r.Queue,
-	}
+	started := r.started()
 	if r.Timeout > 0 {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
