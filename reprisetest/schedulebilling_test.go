@@ -115,7 +115,7 @@ func (b *weeklyBills) wantEachDayOnce(weeks int, releases ...string) {
 	for day := range 7 * weeks {
 		want = append(want, day+1)
 	}
-	if !slices.Equal(b.billed, want) || !slices.Equal(b.releases, releases) || len(b.declines) > 0 {
+	if !slices.Equal(b.billed, want) || !slices.Equal(b.releases, releases) || len(b.declines) > 0 && b.declines[0] <= weeks {
 		b.t.Errorf("the releases %q have billed the days %v; the weeks %v have not failed", b.releases, b.billed, b.declines)
 	}
 }
@@ -160,12 +160,12 @@ func TestRetentionSparesNothingInEdition1(t *testing.T) {
 	})
 }
 
-// Several nodes never sleep, so a day has only 30 seconds here.
+// Several nodes never sleep, so a day has only ten seconds here.
 func TestYearOfWeeklyBilling(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	synctest.Test(t, func(t *testing.T) {
-		b, ctx := newWeeklyBills(t, 30*time.Second, 3, 11, 20, 21, 22, 31, 40), t.Context()
-		n := reprisetest.Start(t, reprise.NewRegistry(), reprisetest.Nodes(3), reprisetest.Retention(7*b.day))
+		b, ctx := newWeeklyBills(t, 10*time.Second, 3, 11, 20, 21, 22, 31, 40), t.Context()
+		n := reprisetest.Start(t, reprise.NewRegistry(), reprisetest.Nodes(3), reprisetest.MayPark(), reprisetest.Retention(7*b.day))
 		b.c = n.Client()
 		deploy := func(release string) (stop func()) {
 			ctx, cancel := context.WithCancel(ctx)

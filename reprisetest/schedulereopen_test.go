@@ -140,7 +140,7 @@ func TestReopeningMeetsTheNextRun(t *testing.T) {
 					t.Errorf("%s: preview of a %s: %+v, %v", policy, action, dry, err)
 				}
 			}
-			if why, err := c.Why(ctx, p.failed); err != nil || !strings.Contains(fmt.Sprint(why), "when the other run has ended") {
+			if why, err := c.Why(ctx, p.failed); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "when the other run has ended") {
 				t.Errorf("%s: why: %v, %v", policy, why, err)
 			}
 

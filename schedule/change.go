@@ -120,7 +120,7 @@ func (st *step) change(c Command, a *Answer) {
 	case Backfill:
 		st.backfill(c, a)
 	case Reserve:
-		st.reserve(c.Run, a)
+		st.reserve(c.Run, c.After, a)
 	case Unreserve:
 		st.unreserve(c.Run.Instance)
 	}

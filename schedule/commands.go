@@ -18,6 +18,8 @@ type Command struct {
 	// DryRun lets a backfill only say how many times would run.
 	DryRun bool `json:"dryRun,omitempty"`
 	Run    Run  `json:"run,omitzero"` // of [Reserve] and [Unreserve]: its time and its instance
+	// After is the ID of [State.LastCompleted] on which a [Reserve] depends; nil: on none.
+	After *history.InstanceID `json:"after,omitempty"`
 }
 
 // Action is what a [Command] does.

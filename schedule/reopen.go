@@ -29,7 +29,20 @@ func (s *State) Overlapped(id history.InstanceID) (Run, bool) {
 	return s.Running[i], true
 }
 
-func (st *step) reserve(r Run, a *Answer) {
+// Overtaken reports whether the last result may have changed since a run read it. r has its time, instance and start.
+func (s *State) Overtaken(r Run) bool {
+	if i := indexOf(s.Recent, r.Instance); i >= 0 {
+		r = s.Recent[i] // by the same clock
+	}
+	last := s.LastCompleted()
+	return last.Instance != r.Instance && (last.Time.After(r.Time) || last.Ended.After(r.Began))
+}
+
+func (st *step) reserve(r Run, after *history.InstanceID, a *Answer) {
+	if last := st.LastCompleted().Instance; after != nil && last != "" && last != *after && last != r.Instance {
+		a.Instance = last
+		return
+	}
 	if other, found := st.Overlapped(r.Instance); found {
 		a.Instance = other.Instance
 		return

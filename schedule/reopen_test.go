@@ -59,6 +59,22 @@ func TestReservationOvertakesTheEnd(t *testing.T) {
 	}
 }
 
+// Two runs have failed on the same last result. The first is rewound, and completes.
+func TestEarlierTimeOvertakes(t *testing.T) {
+	b, first := failedAtTen(t, Skip)
+	b.until("12:21")
+	b.end(history.Outcome{Status: history.Failed})
+	second, seen := b.s.Recent[1], b.s.LastCompleted().Instance
+	if b.s.Overtaken(first) || b.s.Overtaken(second) {
+		t.Error("a failure has overtaken a run")
+	}
+	b.note(b.s.Reopened(b.env, first))
+	b.end(completed)
+	if a := b.change(Command{Action: Reserve, Run: second, After: &seen}); !b.s.Overtaken(second) || a.Instance != first.Instance {
+		t.Errorf("the second run may repeat the work of the first: %+v", a)
+	}
+}
+
 func TestIDsFollowFromTheSeed(t *testing.T) {
 	next := func(s State, random uint64) history.InstanceID {
 		env := Env{Now: noon.Add(10 * time.Minute), Random: rand.New(rand.NewPCG(random, 0)), NewCalendar: NewCalendar, Level7: true}

@@ -48,9 +48,9 @@ type State struct {
 
 	Answers []answered `json:"answers,omitempty"` // to the last commands, the oldest first
 
-	// Seed decides the IDs of runs; see ids.go. Completed is the latest time whose run has completed. Both need [Env].Level7.
-	Seed      string    `json:"seed,omitempty"`
-	Completed time.Time `json:"completed,omitzero"`
+	// Seed decides the IDs of runs; see ids.go. Completed is for [State.LastCompleted]. Both need [Env].Level7.
+	Seed      string `json:"seed,omitempty"`
+	Completed Run    `json:"completed,omitzero"`
 }
 
 // stretch is scheduled times that wait: those after After, up to To.
@@ -121,14 +121,12 @@ func (s *State) finish(r Run) {
 	s.Recent = last(append(s.Recent, r), maxRecent)
 }
 
-// CompletedAfter reports whether the run of a time after t has completed.
-func (s *State) CompletedAfter(t time.Time) bool { return s.lastCompleted().After(t) }
-
-func (s *State) lastCompleted() time.Time {
+// LastCompleted returns the run with the last result: the completed one with the latest time. It is zero if none is known.
+func (s *State) LastCompleted() Run {
 	latest := s.Completed
 	for _, r := range s.Recent {
-		if r.Status == history.Completed.String() && r.Time.After(latest) {
-			latest = r.Time
+		if r.Status == history.Completed.String() && !r.Time.Before(latest.Time) {
+			latest = r
 		}
 	}
 	return latest

@@ -86,7 +86,7 @@ func (s *State) doAfter(wakeWas time.Time, env Env, change func(*step)) Effects 
 	err := st.attempt(func() {
 		if st.Level7 || st.Seed != "" {
 			st.makeSeed()
-			st.Completed = st.lastCompleted() // before the run leaves Recent
+			st.Completed = st.LastCompleted() // before the run leaves Recent
 		}
 		st.takeOver()
 		change(st)

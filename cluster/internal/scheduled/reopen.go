@@ -21,9 +21,10 @@ type Reopening struct {
 	// Scheduled is nil if the schedule will not hear of the run.
 	Scheduled *leader.Scheduled
 
-	runs Runs
-	name string
-	as   leader.InstanceRef
+	runs  Runs
+	name  string
+	after *history.InstanceID // see [schedule.Command].After
+	as    leader.InstanceRef
 }
 
 // Check looks at the schedule of an instance that is to run again under the ID as. It changes nothing.
@@ -48,8 +49,10 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 	if other, found := s.Overlapped(as); found {
 		r.refuse(other.Instance)
 	}
-	if keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow && s.CompletedAfter(at) {
-		r.Overtaken = fmt.Sprintf("a later run of its schedule %q has completed, and may have done its work; add --allow-repeats if it has not", name)
+	if keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow {
+		if r.after = new(s.LastCompleted().Instance); s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}) {
+			r.Overtaken = fmt.Sprintf("the later run %q of its schedule has completed, and may have done its work; add --allow-repeats if it has not", *r.after)
+		}
 	}
 	if rs.AtLevel(history.EditionLevel) {
 		r.Scheduled = &leader.Scheduled{Parent: in.Parent, Time: at}
@@ -131,7 +134,7 @@ func (r *Reopening) isOpen(ctx context.Context) (bool, error) {
 
 // tell has an identity of its own, because each copy of the operator's request needs a reservation.
 func (r *Reopening) tell(ctx context.Context, who leader.RequestIdentity, action schedule.Action) (schedule.Answer, error) {
-	c := schedule.Command{Action: action, Run: schedule.Run{Time: r.Scheduled.Time, Instance: r.as.ID}}
+	c := schedule.Command{Action: action, After: r.after, Run: schedule.Run{Time: r.Scheduled.Time, Instance: r.as.ID}}
 	a, err := r.runs.Change(ctx, r.as.Hub, r.name, c, leader.RequestIdentity{ID: rand.Text(), Sent: time.Now(), ByActivity: who.ByActivity})
 	if errors.Is(err, leader.ErrNotFound) { // it was deleted meanwhile
 		return schedule.Answer{}, nil

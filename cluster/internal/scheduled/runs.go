@@ -46,7 +46,7 @@ func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []leade
 		}
 		failed = cmp.Or(failed, err)
 		for _, r := range runs {
-			needed[r.ID] = err != nil || keepsLastResult(s, r.Edition) && !s.CompletedAfter(r.Time)
+			needed[r.ID] = err != nil || keepsLastResult(s, r.Edition) && !s.LastCompleted().Time.After(r.Time)
 		}
 	}
 	if failed != nil && ctx.Err() == nil {

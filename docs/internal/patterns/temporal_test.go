@@ -115,7 +115,7 @@ func TestPortedSchedule(t *testing.T) {
 		reprise.Bind(x.Registry, temporal.ExportRows, func(ctx context.Context, row int) (int, error) {
 			return row + 10, x.Do(ctx, fmt.Sprint(row), fmt.Sprint("from ", row))
 		})
-		x.Start()
+		x.Start(reprisetest.Retention(12 * time.Hour))
 		time.Sleep(48 * time.Hour)
 		x.Sequence(!x.Disturbed(), "from 0", "from 10")
 	})

@@ -42,8 +42,9 @@ func Run(t *testing.T, test func(*Trial), opts ...reprisetest.ExploreOption) {
 	}, append(opts, reprisetest.AllFaults(), reprisetest.Runs(dose.Hunt(8, 100)))...)
 }
 
-// Start starts the node.
+// Start starts the node, with the retention of a real cluster.
 func (x *Trial) Start(opts ...reprisetest.Option) {
+	opts = append([]reprisetest.Option{reprisetest.Retention(history.DefaultHubSettings().Retain.Completed)}, opts...)
 	x.node = reprisetest.Start(x.TB, x.Registry, append(opts, x.fakes...)...)
 	x.Client = x.node.Client()
 }
