@@ -156,11 +156,3 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
 	}
 	return err
 }
-
-// started returns the first event of the run, without its deadline.
-func (r *StartRequest) started() *history.ExecutionStarted {
-	return &history.ExecutionStarted{
-		Name: r.Name, Version: r.Version, Input: r.Input, ExecutionID: r.Execution,
-		ScheduledStart: r.ScheduledStart, Trace: r.Trace, Tags: r.Tags, Queue: r.Queue,
-	}
-}

@@ -150,6 +150,14 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	return nil
 }
 
+// started returns the first event of the run, without its deadline.
+func (r *StartRequest) started() *history.ExecutionStarted {
+	return &history.ExecutionStarted{
+		Name: r.Name, Version: r.Version, Input: r.Input, ExecutionID: r.Execution,
+		ScheduledStart: r.ScheduledStart, Trace: r.Trace, Tags: r.Tags, Queue: r.Queue,
+	}
+}
+
 // create gives an instance a new execution, which replaces one that has ended. The caller must
 // give the instance the message with started next.
 func (is *instances) create(in *loadedInstance, started *history.ExecutionStarted) {
