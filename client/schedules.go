@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"math"
 	"time"
@@ -72,7 +73,7 @@ func (c *Client) lastCompleted(ctx context.Context, name, orchestrator string) (
 func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 	_, err := ask(ctx, s.client, s.changes("create", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.CreateSchedule,
 		&reprisev1.CreateScheduleRequest{Spec: portableSpec(spec)})
-	return err
+	return s.checkStored(ctx, spec, err)
 }
 
 // Replace gives a schedule new settings, which apply to later times. It keeps its runs, and stays paused if
@@ -80,6 +81,18 @@ func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 func (s *Schedules) Replace(ctx context.Context, spec schedule.Spec) error {
 	_, err := ask(ctx, s.client, s.changes("replace", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ReplaceSchedule,
 		&reprisev1.ReplaceScheduleRequest{Spec: portableSpec(spec)})
+	return s.checkStored(ctx, spec, err)
+}
+
+// checkStored returns err, or says that a node of release 0.5 has dropped a setting.
+func (s *Schedules) checkStored(ctx context.Context, spec schedule.Spec, err error) error {
+	if err != nil || !spec.KeepLastResult {
+		return err
+	}
+	v, err := s.Get(ctx, spec.Name)
+	if err == nil && !v.Spec.KeepLastResult {
+		return fmt.Errorf("%w: schedule %q is stored, but does not keep its last result; replace it after the upgrade", ErrNotSupported, spec.Name)
+	}
 	return err
 }
 

@@ -56,6 +56,16 @@ var newForms = []struct {
 		}
 		return api.Terminate(ctx, id, nil)
 	}},
+	{"keeping the last result", 7, func(ctx context.Context, api *client.Client) error {
+		err := api.Schedules().Replace(ctx, schedule.Spec{Name: "keeps", Cron: "@yearly", KeepLastResult: true, Target: schedule.Target{Orchestration: "nobody"}})
+		if gone := api.Schedules().Delete(ctx, "keeps"); gone != nil && !errors.Is(gone, client.ErrNotFound) {
+			return gone
+		}
+		if errors.Is(err, client.ErrNotSupported) { // an older node does not know the field
+			return client.ErrRefused
+		}
+		return err
+	}},
 	{"letting a parked instance fail", 6, func(ctx context.Context, api *client.Client) error {
 		if err := api.LetFail(ctx, "nobody"); !errors.Is(err, client.ErrNotFound) {
 			return err

@@ -123,7 +123,8 @@ func (b *weeklyBills) wantEachDayOnce(weeks int, releases ...string) {
 func TestRetentionSparesTheLastResult(t *testing.T) {
 	for edition, opts := range map[int][]reprise.ScheduleOption{2: nil, 1: {reprise.KeepLastResult()}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newWeeklyBills(t, 24*time.Hour, 3, 53)
+			weeks := dose.Hunt(5, 52)
+			b := newWeeklyBills(t, 24*time.Hour, 3, weeks+1)
 			n := reprisetest.Start(t, b.code(edition, "1", opts...), reprisetest.Retention(7*b.day))
 			b.c = n.Client()
 			first, second := b.after(1), b.after(2)
@@ -134,10 +135,10 @@ func TestRetentionSparesTheLastResult(t *testing.T) {
 			b.after(4)
 			b.wantStored(second, false)
 			b.backfill(3)
-			b.wantEachDayOnce(52, "1")
+			b.wantEachDayOnce(weeks, "1")
 
 			last := b.after(52)
-			b.after(53)
+			b.after(weeks + 1)
 			if edition == 2 {
 				_, err := b.c.Purge(t.Context(), last)
 				b.must(err)

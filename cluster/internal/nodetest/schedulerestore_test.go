@@ -64,6 +64,7 @@ func TestRestoredScheduleRepeatsItsKeys(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			w.crash(name)
 		}
+		time.Sleep(2 * testDeathDelay)
 
 		n = w.restore("d", backup)
 		latest := take()
