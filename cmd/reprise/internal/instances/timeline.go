@@ -115,6 +115,9 @@ func rowCells(r timeline.Row) (position, step, state string) {
 	if r.OmittedAttempts > 0 {
 		state += fmt.Sprintf(" (attempts not shown: %d)", r.OmittedAttempts)
 	}
+	if n := len(r.Segments); n > 0 && r.Count == 1 {
+		state += cli.Suffix(", release ", r.Segments[n-1].Release)
+	}
 	return position, step, state
 }
 

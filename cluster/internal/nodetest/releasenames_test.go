@@ -1,0 +1,219 @@
+//go:build long
+
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/httpapi"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goworker"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+var (
+	// The input of an export says what it does, and is also its ID.
+	exportRun  = reprise.NewOrchestrator[string, string]("export")
+	exportStep = reprise.NewActivity[string, string]("export.step")
+)
+
+func bindExportRun(r *reprise.Registry, release string) {
+	reprise.ParkOnPanic()(r)
+	reprise.Bind(r, exportRun, func(o *reprise.Orchestration, mode string) (string, error) {
+		switch mode {
+		case "idle":
+			return "", nil
+		case "panics":
+			if release == "bad" {
+				panic("a bug")
+			}
+			return "", nil
+		case "continues":
+			if err := o.Sleep(time.Minute); err != nil {
+				return "", err
+			}
+			return "", exportRun.ContinueAsNew(o, "idle")
+		case "parent":
+			return exportRun.Call(o, "fails")
+		case "retries":
+			return exportStep.Call(o, mode, reprise.Retry(2, time.Minute))
+		case "hangs":
+			return exportStep.Call(o, mode, reprise.ScheduleToClose(time.Second))
+		}
+		return exportStep.Call(o, mode)
+	})
+}
+
+func bindExportStep(r *reprise.Registry, release string) {
+	reprise.Bind(r, exportStep, func(ctx context.Context, mode string) (string, error) {
+		if release != "bad" {
+			return "", nil
+		}
+		if mode == "hangs" {
+			<-ctx.Done()
+			time.Sleep(time.Second) // until its run has ended
+		}
+		return "", errors.New("a bug")
+	})
+}
+
+func (w *testCluster) exporter(release string, bind func(*reprise.Registry, string)) *testGoWorker {
+	r := reprise.NewRegistry()
+	bind(r, release)
+	return w.goWorker("w-"+release, "n3", r, func(c *goworker.Config) { c.Program = release })
+}
+
+func (w *testCluster) startExports(modes ...string) {
+	for _, mode := range modes {
+		w.launch(w.nodes["n3"], startOf("export", mode, mode))
+	}
+	time.Sleep(10 * time.Second)
+}
+
+// showsReleases checks the status, the release and the other releases of a run, and then those of its attempts.
+func (w *testCluster) showsReleases(id, want string) {
+	w.t.Helper()
+	in := w.status(w.nodes["n3"], refOf(id))
+	drawn, err := w.nodes["n3"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: in.Ref})
+	got := fmt.Sprintf("%v %s%v", in.Status, in.Release, in.OtherReleases)
+	for _, row := range drawn.Rows {
+		for _, s := range row.Segments {
+			if s.Release != "" {
+				got += fmt.Sprintf(" #%d:%s", s.Attempt, s.Release)
+			}
+		}
+	}
+	if err != nil || got != want {
+		w.t.Errorf("%s shows %q, want %q: %v", id, got, want, err)
+	}
+}
+
+func (w *testCluster) countsForRelease(release string, want int64) {
+	w.t.Helper()
+	got, err := w.nodes["n3"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: "default", Filter: history.Filter{Release: release}})
+	if err != nil || got.Groups[""] != want {
+		w.t.Errorf("release %q has touched %v runs, want %d: %v", release, got.Groups, want, err)
+	}
+}
+
+func (w *testCluster) rewindRelease(release string) (int64, error) {
+	return w.nodes["n3"].StartJob(w.within(time.Minute), cluster.JobRequest{
+		ID: "repair", Execution: history.ExecutionID(strings.Repeat("a", 32)), Hub: "default", Filter: history.Filter{Release: release},
+		Change: history.Change{Action: history.Rewind}, Identity: leader.RequestIdentity{ID: "repair", Sent: time.Now()},
+	})
+}
+
+func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
+	withPlainNodes(t, func(t *testing.T, w *testCluster) {
+		w.exporter("v1", bindExportRun)
+		bad := w.exporter("bad", bindExportStep)
+		w.startExports("idle", "fails", "parent", "retries", "hangs")
+		bad.stop()
+		for _, node := range []string{"n1", "n2"} {
+			w.crash(node)
+			time.Sleep(5 * time.Second)
+			w.start(node, 3)
+			w.ready()
+		}
+		w.showsReleases("fails", "Failed v1[bad] #1:bad")
+		w.showsReleases("parent", "Failed v1[bad]")
+		w.showsReleases("retries", "Running v1[bad] #1:bad")
+		w.whySays(refOf("fails"), "Release v1 of your code ran fails last.", "of fails ran on release bad.")
+		w.whySays(refOf("retries"), "of retries ran on release bad.")
+		w.countsForRelease("bad", 5) // with the child
+		w.countsForRelease("ba", 0)
+
+		w.exporter("v3", bindExportStep)
+		if _, err := w.rewindRelease("\n"); !errors.Is(err, leader.ErrInvalid) {
+			t.Errorf("a job for a blank release: %v", err)
+		}
+		if n, err := w.rewindRelease("bad\r\n"); n != 4 || err != nil {
+			t.Fatalf("the job has matched %d: %v", n, err)
+		}
+		time.Sleep(2 * time.Minute)
+		w.showsReleases("retries", "Completed v1[bad v3] #1:bad #2:v3")
+		w.showsReleases("parent", "Completed v1[bad v3]")
+		w.countsForRelease("v3", 5)
+
+		const purge = "/instances?createdTimeFrom=1999-01-01&release="
+		for _, c := range []struct{ method, path, want string }{
+			{http.MethodGet, "/instances/fails", `"release":"v1","otherReleases":["bad","v3"]`},
+			{http.MethodGet, "/search?release=v2", "[]"},
+			{http.MethodGet, "/search?release=bad", `"hangs"`},
+			{http.MethodDelete, purge, "want a value"},
+			{http.MethodDelete, purge + "v1&release=bad", "want one name"},
+			{http.MethodDelete, purge + "bad", `"instancesDeleted":5`},
+		} {
+			r, got := httptest.NewRequestWithContext(w.within(time.Minute), c.method, "http://localhost"+httpapi.Path+c.path, nil), httptest.NewRecorder()
+			r.RemoteAddr = "127.0.0.1:1"
+			if httpapi.New(w.nodes["n3"].Node, nil).ServeHTTP(got, r); !strings.Contains(got.Body.String(), c.want) {
+				t.Errorf("%s %s: got %s, want %s", c.method, c.path, got.Body, c.want)
+			}
+		}
+		w.showsReleases("idle", "Completed v1[]")
+	})
+}
+
+func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
+	for next, want := range map[string]string{"v3": "Completed v3[bad]", strings.Repeat("0a", 16): "Completed [bad]"} {
+		withPlainNodes(t, func(t *testing.T, w *testCluster) {
+			bad := w.exporter("bad", bindExportRun)
+			w.startExports("panics", "continues")
+			w.showsReleases("panics", "Pending bad[]")
+			w.whySays(refOf("panics"), "Release bad of your code ran panics last.")
+			bad.stop()
+			w.exporter(next, bindExportRun)
+			w.startExports("idle")
+			time.Sleep(2 * time.Minute)
+			w.showsReleases("panics", want)
+			w.showsReleases("continues", want)
+			w.countsForRelease("bad", 2)
+		})
+	}
+}
+
+func TestRunsShowTheReleaseOfANode(t *testing.T) {
+	for _, c := range []struct {
+		program string
+		level   int
+		want    string
+		refusal error
+	}{
+		{"0123456789abcdef0123456789abcdef01234567\n", history.EditionLevel, "Completed 0123456789ab[] #1:0123456789ab", nil},
+		{"", history.EditionLevel, "Completed []", nil},
+		{"v1", history.EffectsLevel, "Completed []", cluster.ErrNeedsUpgrade},
+	} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.release(c.level)
+			atLevel := w.configure
+			w.configure = func(cfg *cluster.Config) { atLevel(cfg); cfg.Program = c.program }
+			w.bind = func(r *reprise.Registry, node string) {
+				if node == "n1" {
+					bindExportRun(r, "")
+					bindExportStep(r, "")
+				}
+			}
+			for _, name := range []string{"n1", "n2", "n3"} {
+				w.start(name, 3)
+			}
+			w.ready()
+			ids := strings.Fields("a b c d e f") // so that other nodes lead some
+			w.startExports(ids...)
+			for _, id := range ids {
+				w.showsReleases(id, c.want)
+			}
+			if _, err := w.rewindRelease("v1"); !errors.Is(err, c.refusal) {
+				t.Errorf("a job at level %d: got %v, want %v", c.level, err, c.refusal)
+			}
+		})
+	}
+}
