@@ -42,7 +42,7 @@
 //   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go,
 //     flowlevel.go
 //   - Activities: activities.go, scheduled.go, results.go, tokens.go, heartbeats.go, activitylimits.go,
-//     attemptrecords.go, abandoned.go, graces.go, taskcancel.go
+//     attemptrecords.go, releasenames.go, abandoned.go, graces.go, taskcancel.go
 //   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
 //     waitinginputs.go, heldactivities.go
 //   - Activities across crashes: activityrecovery.go, latesurvey.go, notbegun.go, atmostonce.go,
