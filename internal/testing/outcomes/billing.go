@@ -33,7 +33,7 @@ func (c code) bill(o *reprise.Orchestration, due dueDate) (int64, error) {
 	in := call{Path: steps[max(periods, -periods)%len(steps)].Path, Time: due.Time}
 	program.enrol(o.InstanceID(), nil)
 	//reprisevet:ignore it only aims the fates
-	program.setRoot(o.InstanceID())
+	program.scheduled.Store(in.Path, o.InstanceID())
 	c.at(Reached, in.Path)
 	err := report{in.Path: {Release: c.process.release}}.show(o)
 	if err == nil {
@@ -51,6 +51,9 @@ func (c code) bill(o *reprise.Orchestration, due dueDate) (int64, error) {
 
 // playBilling creates a schedule with a time for each step, and acts as its operator around those times.
 func (o *order) playBilling(ctx context.Context, e *evidence) error {
+	if _, err := client.Execute(ctx, o.client, contender, o.name, client.WithID(o.currentRoot())); err != nil { // the evidence needs a root
+		return err
+	}
 	first := time.Now().Truncate(period).Add(period)
 	timeOf := func(step int) time.Time { return first.Add(time.Duration(step) * period) }
 	spec := schedule.Spec{Name: o.name, Every: schedule.Duration(period), Until: timeOf(len(o.program.Steps)).Add(-lag), Target: schedule.Target{

@@ -31,6 +31,7 @@ type order struct {
 	relayDied atomic.Bool
 	rate      atomic.Int64 // that the present code declares
 	revised   atomic.Bool  // the code has the fix
+	scheduled sync.Map     // the newest run of a schedule that has reached a step, by path
 	operator
 
 	mu       sync.Mutex // guards the fields below

@@ -102,8 +102,8 @@ var bugs = []plantedBug{
 	{resendsCall, "partition/internal/rewind/objections.go",
 		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, Edition1}},
 
-	{"a rewind overlooks the other runs of its schedule", "schedule/reopen.go",
-		"if i < 0 || s.mayOverlap()", "if BUG || i < 0 || s.mayOverlap()", []Rule{runsTakeTurns}, features{Billing}},
+	{"a rewind overlooks the other runs of its schedule", "cluster/rewind.go",
+		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, n.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
 	{"the last result is that of the newest run", "client/schedules.go",
 		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},
 	{"a rewound activity leaves the release of its run", "partition/leader/activities.go",

@@ -110,6 +110,9 @@ func (o *order) instanceOf(path string) reprise.InstanceID {
 	if slices.Contains(features{Line, Rates, Transfers, Rush}, o.program.Scene) {
 		return reprise.InstanceID(path)
 	}
+	if id, ok := o.scheduled.Load(path); ok {
+		return id.(reprise.InstanceID)
+	}
 	return o.currentRoot()
 }
 
