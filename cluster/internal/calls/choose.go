@@ -201,7 +201,7 @@ func (c *call) choose() (ch choice) {
 	if !kept {
 		best = min(best, stopped)
 	}
-	ch.all = true
+	ch.all = best != own || !c.canary.IsSet() // another node may have a worker of which this one has not heard yet
 	for i, b := range c.binders {
 		ch.fenced = ch.fenced || !b.left.IsZero() && b.Node == "" && (ranks[i] >= drops || c.mayDiffer(b)) && ranks[i] > best
 		if !b.left.IsZero() || !b.hasLabels(c.options) || slices.Contains(ch.codes(), b.Code) {

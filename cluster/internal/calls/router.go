@@ -103,7 +103,7 @@ func (r *Router) callOf(work history.Work, options *history.TaskOptions) (c call
 	if c.mixed && c.knowsType() {
 		c.compare(c.sent.read())
 	}
-	return c, c.several || c.early || barsCanary
+	return c, c.several || c.early || barsCanary || c.canary.IsSet() && c.sent != nil
 }
 
 func (r *Router) wakeAfterStart() {

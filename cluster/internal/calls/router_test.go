@@ -134,6 +134,20 @@ func TestACanaryKeepsCallsAndRetriesWithTheirRelease(t *testing.T) {
 	})
 }
 
+// The node of a worker knows of it before the leader's node does, and gives it each attempt that names no release.
+func TestACanaryThatHasJustConnectedGetsNoCallsOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, "v1")
+		f.canary = history.Canary{Release: "v2", Percent: 10}
+		f.want("v1", "v1", "v1")
+		f.become("v1", "v2")
+		f.become("v1")
+		f.want("v1", "v1", "v1")
+		f.become()
+		f.want("v1", "", "")
+	})
+}
+
 func TestACanaryWithoutAShareGetsOnlyItsOwnCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, "v1", "v2")
@@ -143,7 +157,7 @@ func TestACanaryWithoutAShareGetsOnlyItsOwnCalls(t *testing.T) {
 			time.Sleep(absence)
 			f.want("v1", "", "")
 			f.want("", "", "")
-			f.want("v2", "any", "any")
+			f.want("v2", "v2", "v2")
 		}
 		work := history.Work{Hub: "shop", Kind: history.ActivityWork, Name: "charge"}
 		if err := f.router.Obstacle(work, &history.TaskOptions{Caller: rollout.ReleaseID("v1")}); !errors.Is(err, leader.ErrNoNode) {
