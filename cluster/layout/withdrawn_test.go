@@ -6,7 +6,7 @@ import (
 )
 
 func TestATaskHubRemembersItsNewestWithdrawals(t *testing.T) {
-	l := &Layout{}
+	l := &Layout{Nodes: []Node{{Name: "n1"}}}
 	for i := range maxWithdrawn + 1 {
 		next, err := l.WithWithdrawn("shop", fmt.Sprint(i), true)
 		if err != nil || l.IsWithdrawn("shop", fmt.Sprint(i)) {

@@ -79,10 +79,13 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 		for i, ref := range forked {
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: rewound[i]}))
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: guarded[i], Guard: &history.Guard{}}))
-			fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + " again"}
-			_, err := n.Fork(s.within(time.Minute), cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", i))})
-			check(err)
-			all = append(all, rewound[i], guarded[i], fork)
+			for name, via := range s.nodes { // only one of them leads the original
+				fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(name)}
+				_, err := via.Fork(s.within(time.Minute), cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", len(all)))})
+				check(err)
+				all = append(all, fork)
+			}
+			all = append(all, rewound[i], guarded[i])
 		}
 		s.wantOutcome("1200", append(all, suspended)...)
 	})

@@ -172,10 +172,11 @@ type historyPage struct {
 	NextEpisode int64
 	Stored      []partition.StoredEpisode `msgpack:",omitempty"`
 	QueueAge    history.QueueAge          `msgpack:",omitempty"`
+	Writer      uint64                    `msgpack:",omitempty"`
 }
 
 func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {
-	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge})
+	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge, p.Writer})
 }
 
 func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
@@ -187,5 +188,5 @@ func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
 	if err != nil {
 		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}
-	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge}, nil
+	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge, Writer: sent.Writer}, nil
 }
