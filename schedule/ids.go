@@ -2,8 +2,8 @@ package schedule
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -80,8 +80,16 @@ func (st *step) makeSeed() {
 
 type source = interface{ IntN(n int) int }
 
+// hashChain is a source that follows from a secret. Its numbers must not change, or a backup would get other IDs.
+type hashChain [sha256.Size]byte
+
 func sourceOf(secret string, n int64) source {
-	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%s/%d", secret, n))))
+	return new(hashChain(sha256.Sum256(fmt.Appendf(nil, "%s/%d", secret, n))))
+}
+
+func (h *hashChain) IntN(n int) int {
+	*h = sha256.Sum256(h[:])
+	return int(binary.BigEndian.Uint64(h[:]) % uint64(n))
 }
 
 func letters(from source, n int) string {

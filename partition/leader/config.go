@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/suspicion"
@@ -112,7 +113,7 @@ type Config struct {
 	Archive func(ctx context.Context, dir string, instances []InstanceRef) error
 	// LastResults returns those of the runs that retention must spare, or about which it cannot find that out. It runs
 	// outside of the loop, and may be nil.
-	LastResults func(context.Context, history.TaskHub, []CompletedRun) map[history.InstanceID]bool
+	LastResults func(context.Context, history.TaskHub, []contract.CompletedRun) map[history.InstanceID]bool
 	// Hold gets the state at each cut in which the partition takes part. The loop calls it, so it
 	// must not block. Nil: nobody makes backups.
 	Hold func(HeldState)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -23,7 +24,7 @@ type ForkRequest struct {
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
 	// Scheduled is nil unless the fork belongs to a schedule.
-	Scheduled *Scheduled `msgpack:",omitempty"`
+	Scheduled *contract.Scheduled `msgpack:",omitempty"`
 
 	fork    *partition.Fork
 	problem error // why there is none
@@ -62,7 +63,7 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 
 // fork writes a new instance with the history of another one, and lets it run on from there.
 func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
-	ep.instances.create(in, r.Scheduled.adopt(in.ref.ID, r.fork.Started(r.Execution, ep.now)))
+	ep.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, r.fork.Started(r.Execution, ep.now)))
 	if p := in.record.Place; p != nil && ep.cfg.atLevel(history.EffectsLevel) {
 		p.Age = r.QueueAge
 	}

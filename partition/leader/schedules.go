@@ -6,18 +6,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// Scheduled makes a restart or a fork a run of a schedule. It needs [history.EditionLevel].
-type Scheduled struct {
-	Parent *history.ParentInstance
-	Time   time.Time
-}
-
-// adopt gives a start to the schedule. s may be nil.
-func (s *Scheduled) adopt(id history.InstanceID, started *history.ExecutionStarted) *history.ExecutionStarted {
+// joinSchedule gives a start to the schedule. s may be nil.
+func joinSchedule(s *contract.Scheduled, id history.InstanceID, started *history.ExecutionStarted) *history.ExecutionStarted {
 	if s == nil {
 		return started
 	}
@@ -39,14 +34,6 @@ func (ls *lanes) tellReopened(in *loadedInstance) error {
 	return ls.send(told)
 }
 
-// CompletedRun is a run of a schedule whose retention is over.
-type CompletedRun struct {
-	ID       history.InstanceID
-	Schedule string
-	Time     time.Time
-	Edition  int
-}
-
 // Retention comes back to a spared run when it has stayed once more, within these bounds.
 const (
 	shortestSparing = 10 * time.Minute
@@ -58,7 +45,7 @@ func (r *retention) spareLastResults(key endedKey, page *endedPage) error {
 	if key.status != history.Completed || r.cfg.LastResults == nil || len(page.due) == 0 {
 		return nil
 	}
-	runs := make([]CompletedRun, len(page.due))
+	runs := make([]contract.CompletedRun, len(page.due))
 	err := r.purger.reader.readEach(len(runs), func(s partition.Reader, i int) error {
 		e := page.due[i]
 		rec, err := partition.ReadRecord(s, e.Address)
@@ -66,11 +53,11 @@ func (r *retention) spareLastResults(key endedKey, page *endedPage) error {
 			return err
 		}
 		if name, ok := rec.Schedule(); ok {
-			runs[i] = CompletedRun{e.ID, name, schedule.TimeOf(e.ID, rec.Tags), rec.Edition}
+			runs[i] = contract.CompletedRun{ID: e.ID, Schedule: name, Time: schedule.TimeOf(e.ID, rec.Tags), Edition: rec.Edition}
 		}
 		return nil
 	})
-	if runs = slices.DeleteFunc(runs, func(run CompletedRun) bool { return run.ID == "" }); err != nil || len(runs) == 0 {
+	if runs = slices.DeleteFunc(runs, func(run contract.CompletedRun) bool { return run.ID == "" }); err != nil || len(runs) == 0 {
 		return err
 	}
 	needed := r.cfg.LastResults(r.ctx, key.hub, runs)

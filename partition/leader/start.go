@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -38,7 +39,7 @@ type StartRequest struct {
 	// name, whatever Reuse says. It needs [history.EditionLevel].
 	SameOrchestrator bool `msgpack:",omitempty"`
 	// Scheduled is nil unless this restarts a run of a schedule.
-	Scheduled *Scheduled `msgpack:",omitempty"`
+	Scheduled *contract.Scheduled `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
@@ -129,7 +130,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if r.Timeout > 0 {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
-	l.instances.create(in, r.Scheduled.adopt(in.ref.ID, started))
+	l.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, started))
 	if err := l.lanes.tellReopened(in); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -19,7 +20,7 @@ type Reopening struct {
 	// Refusal says which run it would overlap. Overtaken says that a later run may have done its work.
 	Refusal, Overtaken string
 	// Scheduled is nil if the schedule will not hear of the run.
-	Scheduled *leader.Scheduled
+	Scheduled *contract.Scheduled
 
 	runs  Runs
 	name  string
@@ -55,7 +56,7 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 		}
 	}
 	if rs.AtLevel(history.EditionLevel) {
-		r.Scheduled = &leader.Scheduled{Parent: in.Parent, Time: at}
+		r.Scheduled = &contract.Scheduled{Parent: in.Parent, Time: at}
 	}
 	return r, nil
 }

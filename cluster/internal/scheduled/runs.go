@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -30,8 +31,8 @@ func keepsLastResult(s *schedule.State, edition int) bool {
 }
 
 // LastResults implements [leader.Config].LastResults.
-func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []leader.CompletedRun) map[history.InstanceID]bool {
-	bySchedule := make(map[string][]leader.CompletedRun)
+func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []contract.CompletedRun) map[history.InstanceID]bool {
+	bySchedule := make(map[string][]contract.CompletedRun)
 	for _, r := range due {
 		bySchedule[r.Schedule] = append(bySchedule[r.Schedule], r)
 	}
