@@ -20,8 +20,9 @@ func init() {
 	door.NewCompoundCall = func(o any) door.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
 	door.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
 	door.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }
-	door.Observe = func(r any, began func(door.Step, history.Payload)) { r.(*Registry).observe(began) }
-	door.ObserveRetries = func(r any, retried door.Retried) { r.(*Registry).retried = retried }
+	door.Observe = func(r any, began func(door.Step, history.Payload), retried door.Retried) {
+		r.(*Registry).observe(began, retried)
+	}
 	door.StepOf = func(d any) door.Step { return d.(descriptor).untyped().fakedStep() }
 }
 
@@ -97,7 +98,7 @@ func operationStep(entity, operation string) door.Step {
 }
 
 // observe wraps each function of a copy, outside of its interceptors.
-func (r *Registry) observe(began func(door.Step, history.Payload)) {
+func (r *Registry) observe(began func(door.Step, history.Payload), retried door.Retried) {
 	for name, fn := range r.activities {
 		r.activities[name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 			began(door.Step{Kind: history.ActivityWork, Name: cmp.Or(attemptOf(ctx).Name, name)}, input) // see [OtherActivities]
@@ -109,6 +110,7 @@ func (r *Registry) observe(began func(door.Step, history.Payload)) {
 			if !h.Quiet() {
 				began(door.Step{Kind: history.OrchestratorWork, Name: h.Started().Name}, h.Started().Input)
 			}
+			h.OnRetry(retried)
 			return program(h)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -55,8 +54,6 @@ type registryOptions struct {
 	grace       time.Duration // see [WithGrace]
 	defaults    activityDefaults
 	inherited   []string // see [InheritTags]
-
-	retried door.Retried // nil outside of package reprisetest
 }
 
 // ActivityFunc is a bound activity with encoded input and output. It panics if the user's

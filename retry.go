@@ -327,8 +327,8 @@ func (r Retries) inCode(o *Orchestration) whatNext {
 	first := o.h.Now()
 	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
 		next, again := r.policy.Next(attempt, first, o.h.Now(), f)
-		if again && o.registry.retried != nil && !o.h.Quiet() {
-			o.registry.retried(o.InstanceID(), r.policy, attempt, err)
+		if again {
+			o.h.NoteRetry(r.policy, attempt, err)
 		}
 		return backOff{next.Sub(o.h.Now()), r.policy.MostJitter(first, o.h.Now(), next)}, again
 	}

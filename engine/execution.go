@@ -56,6 +56,8 @@ type Execution struct {
 	endPanicked func(*CoroutinePanic)
 	// onPanic is the function of [Handle.OnPanic]; it may be nil.
 	onPanic func(*history.Failure) *history.Failure
+	// onRetry is that of [Handle.OnRetry], or nil.
+	onRetry func(history.InstanceID, *history.RetryPolicy, int, error)
 	// panics says whether a panic parks the execution.
 	panics panicPolicy
 	// leavesStuck is true in [Handle.WaitUnlessStuck]: a deadlock ends that wait.

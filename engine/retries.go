@@ -21,6 +21,18 @@ func (h *Handle) Retrying(p *Promise, about history.CodeRetry) {
 	}
 }
 
+// OnRetry sets the function that hears of [Handle.NoteRetry], except on replay. Package reprisetest uses it.
+func (h *Handle) OnRetry(fn func(history.InstanceID, *history.RetryPolicy, int, error)) {
+	h.x.onRetry = fn
+}
+
+// NoteRetry says that the code repeats a failed attempt by a policy.
+func (h *Handle) NoteRetry(policy *history.RetryPolicy, attempt int, err error) {
+	if h.x.onRetry != nil && !h.Quiet() {
+		h.x.onRetry(h.x.identity.Instance, policy, attempt, err)
+	}
+}
+
 // AllowJitter lets the timer that was just created fire up to so much later. It does not change the history.
 func (h *Handle) AllowJitter(timer *Promise, most time.Duration) {
 	if x, n := h.x, len(h.x.decided); most > 0 && n > 0 && x.decided[n-1].ID == timer.id && x.pending[timer.id] == timer {

@@ -37,6 +37,14 @@ func wantParts(t *testing.T, report string, parts ...string) {
 	}
 }
 
+func TestExploreReportsEndlessPanics(t *testing.T) {
+	wantParts(t, explore(t, 1, func(t testing.TB) {
+		r := reprise.NewRegistry()
+		step := bindStep(r, "step", func(context.Context, string) { panic("no price list") }, reprise.RetryForever(10*time.Millisecond))
+		runOrder(t, r, func(o *reprise.Orchestration) (string, error) { return step.Call(o, "") })
+	}), "keeps panicking", "no price list")
+}
+
 func seedOf(t *testing.T, report string) (seed uint64) {
 	t.Helper()
 	if _, err := fmt.Sscanf(report, "the test fails with seed %d.", &seed); err != nil {

@@ -34,8 +34,7 @@ func (n *Node) faked(registry *reprise.Registry) *reprise.Registry {
 	for _, replace := range n.options.fakes {
 		replace(r)
 	}
-	door.Observe(r, n.steps.add)
-	door.ObserveRetries(r, n.panics.retried)
+	door.Observe(r, n.steps.add, n.panics.retried)
 	return r.WrapActivities(n.panics.around)
 }
 

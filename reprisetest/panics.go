@@ -16,6 +16,9 @@ import (
 // of a step is judged.
 const toleratedPanics, judgedAttempt = 1000, 100
 
+// replayWeight is how often a panic counts if the orchestrator retries it, because each attempt replays all earlier ones.
+const replayWeight = 5
+
 // panics fails a test that waits for a step which keeps panicking and is retried forever. Simulated time would reach
 // [Patience] only after tens of thousands of attempts. It is safe for concurrent use.
 type panics struct {
@@ -30,7 +33,7 @@ type panics struct {
 type panicked struct {
 	instance history.InstanceID
 	attempt  int
-	stack    string
+	stack    string // the value of the panic comes first, unless the status of the instance has it
 }
 
 // around sees the panics of an activity, and lets them pass.
@@ -40,7 +43,7 @@ func (p *panics) around(fn reprise.ActivityFunc) reprise.ActivityFunc {
 		defer func() {
 			if !returned {
 				a := peek(ctx)
-				p.add(panicked{a.Instance, a.Number, engine.PanicStack()}, func(ctx context.Context) bool { return p.scheduledForever(ctx, a) })
+				p.add(panicked{a.Instance, a.Number, engine.PanicStack()}, 1, func(ctx context.Context) bool { return p.scheduledForever(ctx, a) })
 			}
 		}()
 		output, failure := fn(ctx, input)
@@ -52,14 +55,14 @@ func (p *panics) around(fn reprise.ActivityFunc) reprise.ActivityFunc {
 // retried sees the panics that an orchestrator itself retries.
 func (p *panics) retried(id history.InstanceID, policy *history.RetryPolicy, attempt int, err error) {
 	if cause, ok := errors.AsType[*reprise.PanicError](err); ok {
-		p.add(panicked{id, attempt, cause.Stack}, func(context.Context) bool { return endless(policy) })
+		p.add(panicked{id, attempt, cause.Value + "\n" + cause.Stack}, replayWeight, func(context.Context) bool { return endless(policy) })
 	}
 }
 
 // add notes a panic. forever reports whether the retries of its step have no limit.
-func (p *panics) add(one panicked, forever func(context.Context) bool) {
+func (p *panics) add(one panicked, weight int, forever func(context.Context) bool) {
 	p.mu.Lock()
-	p.count, p.last = p.count+1, one
+	p.count, p.last = p.count+weight, one
 	due := p.count >= toleratedPanics && one.attempt%judgedAttempt == 0
 	p.mu.Unlock()
 	if !due {

@@ -48,7 +48,7 @@ x-shared:
   - &op {name: op, in: query, schema: {type: string}, description: The name of the operation. Without it the name is empty.}
   - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
   - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas; true stands for all. Its failure and its untaken events are deleted."}
-  - &startOnce {name: startOnce, in: query, schema: {type: boolean, default: false}, description: "Use the run that has the ID, unless replaceExisting names its status. A run of another orchestrator gives 409. A start without an event reads replaceExisting only with this."}
+  - &startOnce {name: startOnce, in: query, schema: {type: boolean, default: false}, description: "Use the run that has the ID, unless replaceExisting names its status. It needs an ID. A run of another orchestrator gives 409. A start without an event reads replaceExisting only with this."}
   - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
@@ -112,7 +112,7 @@ paths:
       operationId: start
       summary: Start an orchestration
       x-role: operate
-      parameters: [*functionName, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *taskHub, *connection, *startOnce, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}:

@@ -19,10 +19,8 @@ var (
 	CopyRegistry func(registry any) any
 	// Replace removes the function of a descriptor from a copy, if it has one. Then bind must bind another one.
 	Replace func(registry, descriptor any, bind func())
-	// Observe makes a copy call began whenever one of its functions begins, except on replay.
-	Observe func(registry any, began func(Step, history.Payload))
-	// ObserveRetries makes a copy call retried, except on replay.
-	ObserveRetries func(registry any, retried Retried)
+	// Observe makes a copy call began whenever one of its functions begins, and retried, except on replay.
+	Observe func(registry any, began func(Step, history.Payload), retried Retried)
 	// StepOf returns the step of a descriptor.
 	StepOf func(descriptor any) Step
 )
