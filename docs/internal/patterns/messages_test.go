@@ -110,7 +110,7 @@ func TestCartHasEachAcknowledgedItem(t *testing.T) {
 		Cart, owner, item := exploretest.Program(x, cart), []string(nil), "lamp"
 		x.Start()
 		ctx, c := x.Context(), x.Client
-		h, err := client.RunAndRaise(ctx, c, Cart, owner, Added, item, client.WithID("cart-7"), client.ReplaceExisting(history.Completed))
+		h, err := client.RunAndRaise(ctx, c, Cart, owner, Added, item, client.StartOnce("cart-7"), client.ReplaceExisting(history.Completed))
 		x.Must(err)
 		sent := []string{item}
 		for _, pause := range []time.Duration{time.Minute, 61 * time.Minute} {
