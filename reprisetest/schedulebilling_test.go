@@ -137,7 +137,7 @@ func TestRetentionSparesTheLastResult(t *testing.T) {
 			b.backfill(3)
 			b.wantEachDayOnce(weeks, "1")
 
-			last := b.after(52)
+			last := b.after(weeks)
 			b.after(weeks + 1)
 			if edition == 2 {
 				_, err := b.c.Purge(t.Context(), last)
