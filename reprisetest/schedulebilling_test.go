@@ -166,7 +166,7 @@ func TestYearOfWeeklyBilling(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	synctest.Test(t, func(t *testing.T) {
 		b, ctx := newWeeklyBills(t, 10*time.Second, 3, 11, 20, 21, 22, 31, 40), t.Context()
-		n := reprisetest.Start(t, reprise.NewRegistry(), reprisetest.Nodes(3), reprisetest.MayPark(), reprisetest.Retention(7*b.day))
+		n := reprisetest.Start(t, b.code(2, "v1"), reprisetest.Plain(), reprisetest.Nodes(3), reprisetest.Retention(7*b.day))
 		b.c = n.Client()
 		deploy := func(release string) (stop func()) {
 			ctx, cancel := context.WithCancel(ctx)
