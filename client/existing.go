@@ -113,13 +113,14 @@ func (s *starting) explain(ctx context.Context, err error) error {
 	return &callError{text, errors.Join(exists, ErrOtherOrchestrator)}
 }
 
-// withLevel names the cause if a node of release 0.5 has taken [StartOnce] for an invalid request.
+// withLevel names the cause if a node of release 0.5 has taken [StartOnce] for an invalid request. While the level is
+// unknown, the error is no [ErrInvalid] either: an outbox would give up its row.
 func (c *Client) withLevel(ctx context.Context, policy *durabletask.OrchestrationIdReusePolicy, err error) error {
 	if policy.GetAction() != sameOrchestrator || !errors.Is(err, ErrInvalid) {
 		return err
 	}
-	if old := c.needsLevel(ctx, history.EditionLevel, "StartOnce"); errors.Is(old, ErrNotSupported) {
-		return old
+	if old := c.needsLevel(ctx, history.EditionLevel, "StartOnce"); old != nil {
+		return fmt.Errorf("%w (%v)", old, err)
 	}
 	return err
 }

@@ -53,6 +53,20 @@ func TestStartOnceAsksForAnUpgrade(t *testing.T) {
 	}
 }
 
+func TestStartOnceIsNotInvalidWhileTheLevelIsUnknown(t *testing.T) {
+	c := connect(t, []*fakeNode{{start: fails(codes.InvalidArgument)}}, WithInterceptor(func(next Handler) Handler {
+		return func(ctx context.Context, call *Call) error {
+			if call.Operation == "cluster" {
+				return ErrUnavailable
+			}
+			return next(ctx, call)
+		}
+	}))
+	if _, err := c.Start(t.Context(), "o", nil, StartOnce("i")); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrInvalid) {
+		t.Error(err)
+	}
+}
+
 // TestExistingInstanceIsInTheError: both ways to start return the instance that has the ID.
 func TestExistingInstanceIsInTheError(t *testing.T) {
 	c := connect(t, []*fakeNode{{

@@ -138,7 +138,7 @@ type Receipt struct {
 //
 // Errors: those of [Run], [Raise] and [Signal]; [ErrExpired] if the request was first sent more than
 // [history.ReceiptAge] ago. A node of release 0.3 answers with [ErrNotSupported], and a newer one with [ErrRefused]
-// until the cluster has format level 5. The operation "send" needs release 0.5, and with a start level 6.
+// until the cluster has [Prepared.FormatLevel]. The operation "send" without a start needs only release 0.5 and level 5.
 func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	c = c.InTaskHub(p.TaskHub)
 	c.decrypts = nil // the payload is in its final form
@@ -160,6 +160,24 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 		return conn.Invoke(ctx, method, req, reply, opts...)
 	})
 	return c.withLevel(ctx, startIn(req).GetOrchestrationIdReusePolicy(), err)
+}
+
+// FormatLevel returns the format level from which each node of a cluster takes the request.
+func (p Prepared) FormatLevel() (int, error) {
+	const receiptLevel = 5
+	_, req, _, err := p.unpack()
+	if err != nil {
+		return 0, fmt.Errorf("read the prepared request for %q: %w: %w", p.Instance, ErrInvalid, err)
+	}
+	event, _ := req.(*durabletask.RaiseEventRequest)
+	queue := wire.QueueEntry(startIn(req).GetQueue())
+	switch {
+	case startIn(req).GetOrchestrationIdReusePolicy().GetAction() == sameOrchestrator:
+		return history.EditionLevel, nil
+	case p.Operation == "send", len(event.GetTags()) > 0, queue != nil && queue.Limits.CountsAway():
+		return history.EffectsLevel, nil
+	}
+	return receiptLevel, nil
 }
 
 // unpack returns the gRPC method for the request, and its messages.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
@@ -40,15 +41,9 @@ func dialOld(t *testing.T, address string) *client.Client {
 }
 
 func TestRowsWaitForTheUpgrade(t *testing.T) {
-	if receiptLevel != layout.RolloutLevel {
-		t.Fatalf("receipts come with format level %d, not %d", layout.RolloutLevel, receiptLevel)
-	}
-	if sendLevel != layout.EffectsLevel {
-		t.Fatalf("the operation send comes with format level %d, not %d", layout.EffectsLevel, sendLevel)
-	}
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		d, ctx := newDatabase(t, dialect), t.Context()
-		config := cluster.Config{DataDir: t.TempDir(), FormatLevel: receiptLevel - 1, UpgradeAfter: -1}
+		config := cluster.Config{DataDir: t.TempDir(), FormatLevel: layout.RolloutLevel - 1, UpgradeAfter: -1}
 		t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
 		config.FormatLevel = 0
 		node := startNode(t, config)
@@ -91,9 +86,44 @@ func TestRowsWaitForTheUpgrade(t *testing.T) {
 	})
 }
 
+func TestRowsWaitForTheLevelOfTheirOptions(t *testing.T) {
+	strict := client.InQueue(reprise.NewQueue("strict", reprise.PerKey(1), reprise.CancelWithoutPlace()), "acme")
+	tagged := func(c *client.Call) { c.MessageTags = map[string]string{"by": "ann"} }
+	for _, level := range []int{layout.EffectsLevel, history.EditionLevel} {
+		config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: level - 1, UpgradeAfter: -1}, t.Context()
+		t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
+		config.FormatLevel = 0
+		r := newDatabase(t, SQLite).rig(t, startNode(t, config).Client())
+		add := func(p client.Prepared, err error) { r.must(errors.Join(err, r.box.Add(ctx, r.alone(), p))) }
+		r.after(-3 * history.ReceiptAge)
+		if level == history.EditionLevel {
+			add(client.PrepareRun(ctx, r.c, sentence, "", client.StartOnce("a")))
+			add(client.PrepareRunAndRaise(ctx, r.c, sentence, "", word, ".", client.StartOnce("b")))
+		} else {
+			h, err := client.Run(ctx, r.c, sentence, "")
+			r.must(err)
+			add(client.PrepareRaise(ctx, r.c, h.ID(), word, ".", tagged))
+			add(client.PrepareRun(ctx, r.c, sentence, "", strict))
+		}
+		for _, ago := range []time.Duration{2 * history.ReceiptAge, time.Hour} {
+			r.after(-ago)
+			r.tryDue()
+		}
+		if rows, err := r.box.Waiting(ctx, 0, 10); err != nil || len(rows) != 2 || rows[0].Attempts != 2 || rows[1].Attempts != 2 {
+			t.Fatalf("below level %d: %+v, %v", level, rows, err)
+		}
+		r.after(0)
+		_, err := r.c.UpgradeCluster(ctx)
+		r.must(err)
+		r.relay()
+		r.drained()
+		r.refused()
+	}
+}
+
 // Each message is written twice. The start waits for an upgrade, and the last event is refused at first.
 func TestMessageIDs(t *testing.T) {
-	config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: sendLevel - 1, UpgradeAfter: -1}, t.Context()
+	config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: layout.EffectsLevel - 1, UpgradeAfter: -1}, t.Context()
 	t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
 	config.FormatLevel = 0
 	r := newDatabase(t, SQLite).rig(t, startNode(t, config).Client())

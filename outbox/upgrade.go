@@ -8,32 +8,27 @@ import (
 	"github.com/reprise-run/reprise/client"
 )
 
-const (
-	// receiptLevel is the format level from which a cluster takes requests with receipts.
-	receiptLevel = 5
-	// sendLevel is the same for the operation "send".
-	sendLevel = 6
-	// renewAfter is how long after its first attempt a row that waits for the upgrade gets a new time.
-	renewAfter = 24 * time.Hour
-)
+// renewAfter is how long after its first attempt a row that waits for the upgrade gets a new time.
+const renewAfter = 24 * time.Hour
 
 // renew keeps a row from getting too old while it waits for an upgrade of the cluster. A format level never falls. So
 // below its level no attempt has had an effect, and the present one can count as the first.
 //
 // The failure alone does not prove that: a proxy may give the same answer as an old node.
 func (b *Outbox) renew(ctx context.Context, c *claimed, failure error) {
-	now, needed := b.now(), int64(receiptLevel)
-	if c.request.Operation == send {
-		needed = sendLevel
+	now := b.now()
+	if !errors.Is(failure, client.ErrRefused) || now.Sub(c.receipt.Sent) < renewAfter {
+		return
 	}
-	if b.level.Load() >= needed || !errors.Is(failure, client.ErrRefused) || now.Sub(c.receipt.Sent) < renewAfter {
+	needed, err := c.request.FormatLevel()
+	if err != nil || b.level.Load() >= int64(needed) { // Deliver reports an unreadable row
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	cluster, err := b.client.Cluster(limited)
 	switch {
-	case err == nil && int64(cluster.FormatLevel) < needed:
+	case err == nil && cluster.FormatLevel < needed:
 		c.receipt.Sent = now
 	case err == nil:
 		b.level.Store(int64(cluster.FormatLevel))
