@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -18,12 +19,16 @@ import (
 var (
 	chat   = reprise.NewOrchestrator[string, none]("chat")
 	linger = reprise.NewActivity[none, none]("linger", reprise.Local())
+	save   = reprise.NewActivity[none, none]("save")
 	latest = reprise.NewQuery[none, time.Time]("latest") // when the execution began, or took a message
 	asked  = reprise.NewUpdate[string, receipt]("asked")
 )
 
 // reopens reports whether each run of a chat completes. Other runs are never replaced: their status is evidence.
 func (p Program) reopens() bool { return p.Scene == Chat && !p.has(Down, Cancel, Terminate) }
+
+// saves reports whether a chat relies on messages that move on to its next run.
+func (p Program) saves(with features) bool { return p.has(Saves) && slices.Contains(with, Edition2) }
 
 // chat gives each message to a service, and ends when it is idle and none is left. Its report has those that it took.
 func (c code) chat(o *reprise.Orchestration, name string) error {
@@ -39,20 +44,19 @@ func (c code) chat(o *reprise.Orchestration, name string) error {
 		todo = append(todo, path)
 		return taken.show(o)
 	}
-	asked.Handle(o, func(path string) (receipt, error) {
+	answer := func(path string) (receipt, error) {
 		return receipt(fmt.Sprint(path, "#", o.Now().UnixMicro())), take(path)
-	})
+	}
+	saves := program.saves(c.order(name).with)
+	if !saves {
+		asked.Handle(o, answer)
+	}
 	for last := ""; ; {
-		path, err := reprise.WithTimeout(o, lag/2, said.Receive(o))
-		got := err == nil
-		if errors.Is(err, reprise.ErrTimeout) {
-			path, got, err = c.lastLook(o, name, last)
-		}
-		if !got && err == nil && program.has(Tidies) {
-			_, err = linger.Call(o, none{})
-		}
-		if got && err == nil {
-			err = take(path)
+		var err error
+		if saves {
+			err = c.takeOrSave(o, name, last, take, answer)
+		} else {
+			err = c.takeOrLook(o, name, last, take)
 		}
 		if err != nil || len(todo) == 0 {
 			return err
@@ -69,12 +73,58 @@ func (c code) chat(o *reprise.Orchestration, name string) error {
 	}
 }
 
-// lastLook is the last turn of a chat, unless it finds an event. It is the moment Passed of the last message.
-func (c code) lastLook(o *reprise.Orchestration, name, last string) (string, bool, error) {
-	program := c.order(name).program
+// takeOrSave takes the oldest message. If none comes, it saves, and sees none that arrives meanwhile.
+func (c code) takeOrSave(o *reprise.Orchestration, name, last string, take func(string) error, answer func(string) (receipt, error)) error {
+	event, update := said.Receive(o), asked.Receive(o)
+	first, err := race(o, event, update, o.Timer(lag/2))
+	switch {
+	case err != nil:
+		return err
+	case first == 0:
+		path, err := event.Await(o)
+		if err != nil {
+			return err
+		}
+		return take(path)
+	case first == 1:
+		u, err := update.Await(o)
+		if err == nil {
+			u.Reply(answer(u.In))
+		}
+		return err
+	}
+	c.beginEnd(name, last)
+	_, err = save.Call(o, none{})
+	return err
+}
+
+// takeOrLook takes the next event. If none comes, it looks once more.
+func (c code) takeOrLook(o *reprise.Orchestration, name, last string, take func(string) error) error {
+	path, err := reprise.WithTimeout(o, lag/2, said.Receive(o))
+	got := err == nil
+	if errors.Is(err, reprise.ErrTimeout) {
+		path, got, err = c.lastLook(o, name, last)
+	}
+	if !got && err == nil && c.order(name).program.has(Tidies) {
+		_, err = linger.Call(o, none{})
+	}
+	if got && err == nil {
+		err = take(path)
+	}
+	return err
+}
+
+// beginEnd is the moment Passed of the last message.
+func (c code) beginEnd(name, last string) {
 	if c.order(name).tellEnding(); last != "" {
 		c.at(Passed, last)
 	}
+}
+
+// lastLook is the last turn of a chat, unless it finds an event.
+func (c code) lastLook(o *reprise.Orchestration, name, last string) (string, bool, error) {
+	program := c.order(name).program
+	c.beginEnd(name, last)
 	if program.has(Lingers) {
 		if _, err := linger.Call(o, none{}); err != nil {
 			return "", false, err
@@ -170,14 +220,17 @@ func (o *order) query() error {
 
 func (j judge) chat() {
 	j.sceneEnds(nil)
-	end := j.runs[j.root]
+	end, saves := j.runs[j.root], j.program.saves(j.met)
 	heard := map[string][]int{}
 	for i, f := range j.effects {
 		heard[f.Path] = append(heard[f.Path], i)
 	}
 	var missing, unsure []string
+	owed := false // a run that completes must have taken one of the missing
 	for _, s := range j.sent {
+		stored := saves && s.Do == RunAndUpdate && errors.Is(s.err, client.ErrEnded) && !errors.Is(s.err, client.ErrNotTaken) && !errors.Is(s.err, client.ErrExists)
 		switch n := len(heard[s.Path]); {
+		case n == 1 && endTakenBack.excuses(stored && j.life() > 0):
 		case n > 1 || n > 0 && s.err != nil:
 			j.complain(messageCountsOnce, "%s was received %d times, and its sender got the error %v", s.Path, n, s.err)
 		case s.err != nil && s.Do != Raise && end.Status == history.Completed && j.life() == 0:
@@ -187,11 +240,18 @@ func (j judge) chat() {
 		case n == 1 || s.err != nil || end.Status != history.Completed && end.seen[s.Path] != nil:
 		case noReceiver.excuses(!s.answered() && (s.Do == Raise || !j.program.reopens())):
 			unsure = append(unsure, s.Path)
+		case staysUntaken.excuses(saves && s.Do == Raise):
+			if j.program.has(RunAndRaise, RunAndUpdate, Purged) { // that status may be gone
+				unsure = append(unsure, s.Path)
+			} else {
+				missing = append(missing, s.Path)
+			}
 		default:
-			missing = append(missing, s.Path)
+			missing, owed = append(missing, s.Path), true
 		}
 		for _, t := range j.sent {
-			if a, b := heard[s.Path], heard[t.Path]; s.before(t) && s.has(Raise, RunAndRaise) && t.has(Raise, RunAndRaise) && a != nil && b != nil && a[0] > b[0] {
+			handled := t.Do == RunAndUpdate && s.Do != RunAndUpdate && !saves // a handler does not wait until the code takes older events
+			if a, b := heard[s.Path], heard[t.Path]; s.before(t) && s.Do != Signal && t.Do != Signal && !handled && a != nil && b != nil && a[0] > b[0] {
 				j.complain(laterIsLater, "%s was received before %s", t.Path, s.Path)
 			}
 		}
@@ -200,11 +260,11 @@ func (j judge) chat() {
 	for _, u := range end.Untaken {
 		if !u.Update && u.Bytes > 0 {
 			shown++
-		} else if !u.Update && u.Skipped == "" && end.Status == history.Completed {
+		} else if !u.Update && u.Skipped == "" && end.Status == history.Completed && !staysUntaken.excuses(saves) {
 			j.complain(blankIsSkipped, "%s has completed, and not looked at %+v", end.ID, u)
 		}
 	}
-	if shown < len(missing) || shown > len(missing)+len(unsure) || missing != nil && end.Status == history.Completed {
+	if shown < len(missing) || shown > len(missing)+len(unsure) || owed && end.Status == history.Completed {
 		j.complain(messageCountsOnce, "%s is %v with %d untaken events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
 	}
 }

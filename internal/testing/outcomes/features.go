@@ -161,6 +161,7 @@ const (
 const (
 	Lingers        Feature = "Lingers" // the last turn is slow before it looks for events
 	Tidies         Feature = "Tidies"  // it is slow after it has found none
+	Saves          Feature = "Saves"   // in edition 2, the chat ends with a remote step, and does not look for messages
 	Polls          Feature = "Polls"   // the code asks a future whether it is done, instead of TryReceive
 	CancelOldest   Feature = "CancelOldest"
 	CancelAside    Feature = "CancelAside" // CancelOldest, also for runs that are Aside
@@ -353,14 +354,14 @@ var catalog = []struct {
 	{guarded: true, role: asOption, percent: 20, all: features{Swept}, on: features{Child}},
 
 	{role: asScene, percent: 35, all: features{Billing}},
-	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp}},
+	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp, Saves}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
 // Earlier options are chosen more often.
 var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, Queried, Blank, AfterEnd, Purged, ByParent, ByEntity, ByOutbox, Slow, Down},
-		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
+		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox, Saves}, features{Rewind}},
 	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
 		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
 	Ballot:    {features{Grant, Claim, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},

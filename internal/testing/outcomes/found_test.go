@@ -130,6 +130,20 @@ func TestRareScenes(t *testing.T) {
 	}})
 }
 
+func TestMessagesArriveWhileAChatSaves(t *testing.T) {
+	c := Case{With: features{Edition2}}
+	for i, steps := range [][]Step{
+		{step(RunAndRaise), step(RunAndRaise, AtEnd), step(RunAndRaise, AfterEnd)},
+		{step(RunAndRaise), step(RunAndUpdate, AtEnd, Repeated)},
+		{step(RunAndRaise, AtEnd), step(RunAndRaise), step(RunAndUpdate), step(RunAndRaise)},
+		{step(Raise), step(Raise, AtEnd)},
+		{step(RunAndRaise, AtEnd, Down), step(RunAndUpdate)},
+	} {
+		c.Programs = append(c.Programs, Program{Number: i, Scene: Chat, With: features{Saves}, Steps: steps, Then: []Repair{{Do: Rewind}}})
+	}
+	check(t, c)
+}
+
 // The function runs on while its host is taken for dead. Neither its undo nor the next run of its queue may begin.
 func TestHostIsCutOffDuringACall(t *testing.T) {
 	cut := []Fate{{Do: CutOff, At: Began}}

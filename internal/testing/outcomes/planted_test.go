@@ -46,6 +46,8 @@ var bugs = []plantedBug{
 		"refuseLoss() error {", "refuseLoss() error { if BUG { return nil }", []Rule{stateIsKept}, features{Award, Book, Crash, Edition1}},
 	{"an event is acknowledged during the last turn", "partition/leader/looks.go",
 		"must := in.hasLookedFor(name)", "if BUG { return false }; must := in.hasLookedFor(name)", []Rule{messageCountsOnce}, nil},
+	{"a message stays with a run that has not seen it", "partition/leader/nextrun.go",
+		"Reuse[history.Completed] != Replace", "Reuse[history.Completed] != Replace || BUG", []Rule{messageCountsOnce}, features{Chat, Saves, Edition2}},
 	{"a displaced run comes back", "partition/internal/queues/owner.go",
 		"if displaced && !m.Returning {", "if displaced = displaced && !BUG; displaced && !m.Returning {", []Rule{laterIsLater, newestWins}, features{Line, CancelOldest}},
 	{"the items of a canceled call become final", "partition/streamresults.go",

@@ -55,6 +55,7 @@ func (s sending) before(t sending) bool {
 func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, chat, reprise.NoOutput(c.chat))
 	reprise.Bind(r, linger, func(context.Context, none) (none, error) { time.Sleep(lag / 5); return none{}, nil }) // makes a last turn long
+	reprise.Bind(r, save, func(context.Context, none) (none, error) { time.Sleep(lag / 2); return none{}, nil })
 	reprise.Bind(r, contender, reprise.NoOutput(c.contend))
 	reprise.Bind(r, limited, reprise.NoOutput(c.limited))
 	reprise.Bind(r, feed, reprise.NoOutput(c.feed))
