@@ -18,14 +18,15 @@ func TestStartOnce(t *testing.T) {
 	r := registry(new(sync.Map))
 	reprise.Bind(r, reprise.NewOrchestrator[int, int]("refund"), func(_ *reprise.Orchestration, n int) (int, error) { return n, nil })
 	a := start(t, config(t, "n1"), r)
-	const refund = "POST /orchestrators/refund/r?startOnce=true&timeout=60"
+	const refund = "POST /startOnce/refund/r?timeout=60"
 	a.want(refund+" 1", 200, "1")
 	a.want(refund+" 2", 200, "1")
 	a.want(refund+"&replaceExisting=Completed 3", 200, "3")
-	a.want("POST /orchestrators/gate/r?startOnce=true", 409, `…refund…"other-orchestrator"}`)
-	a.want("POST /orchestrators/gate/r/raiseEvent/open?startOnce=true&replaceExisting=true 1", 409, `…"other-orchestrator"}`)
-	a.want("POST /orchestrators/refund?startOnce=true 1", 400, `…"invalid"}`)
-	a.want("POST /orchestrators/refund/r?startOnce=maybe 1", 400, `…"invalid"}`)
+	a.want("POST /startOnce/gate/r", 409, `…refund…"other-orchestrator"}`)
+	a.want("POST /startOnce/gate/r/raiseEvent/open?replaceExisting=true 1", 409, `…"other-orchestrator"}`)
+	a.want("POST /startOnce/gate/g/raiseEvent/open 1", 202, "…")
+	a.want("POST /startOnce/refund/ 1", 404, `…"no-route"}`)
+	a.want(refund+"&replaceExisting=maybe 1", 400, `…"invalid"}`)
 }
 
 func TestStartAndRaiseWithKeys(t *testing.T) {

@@ -48,7 +48,6 @@ x-shared:
   - &op {name: op, in: query, schema: {type: string}, description: The name of the operation. Without it the name is empty.}
   - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
   - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas; true stands for all. Its failure and its untaken events are deleted."}
-  - &startOnce {name: startOnce, in: query, schema: {type: boolean, default: false}, description: "Use the run that has the ID, unless replaceExisting names its status. It needs an ID. A run of another orchestrator gives 409. A start without an event reads replaceExisting only with this."}
   - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
@@ -112,7 +111,7 @@ paths:
       operationId: start
       summary: Start an orchestration
       x-role: operate
-      parameters: [*functionName, *taskHub, *connection, *startOnce, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}:
@@ -120,7 +119,7 @@ paths:
       operationId: startWithId
       summary: Start an orchestration with an ID
       x-role: operate
-      parameters: [*functionName, *instanceId, *taskHub, *connection, *startOnce, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}:
@@ -128,7 +127,27 @@ paths:
       operationId: startAndRaise
       summary: Raise an event, and start the run if none is open
       x-role: operate
-      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *startOnce, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
+      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
+      requestBody: {content: *json}
+      responses:
+        <<: *started
+        "409": {description: The cluster needs an upgrade., content: *problem}
+        "410": {description: The instance has ended., content: *problem}
+  /startOnce/{functionName}/{instanceId}:
+    post:
+      operationId: startOnce
+      summary: Start an orchestration, or use its run with this ID
+      description: The run is used unless replaceExisting names its status. A run of another orchestrator gives 409.
+      x-role: operate
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      requestBody: {content: *json}
+      responses: *started
+  /startOnce/{functionName}/{instanceId}/raiseEvent/{eventName}:
+    post:
+      operationId: startOnceAndRaise
+      summary: Raise an event for a run of this orchestrator, and start it if none is open
+      x-role: operate
+      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
       requestBody: {content: *json}
       responses:
         <<: *started

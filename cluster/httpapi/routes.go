@@ -31,6 +31,8 @@ var routes = []route{
 	{"POST", "/orchestrators/{functionName}", operator, (*Handler).start},
 	{"POST", "/orchestrators/{functionName}/{instanceId}", operator, (*Handler).start},
 	{"POST", "/orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
+	{"POST", startOnce, operator, (*Handler).start},
+	{"POST", startOnce + "/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
 
 	{"GET", "/search", reader, (*Handler).search},
 	{"GET", "/instances", reader, (*Handler).listInstances},

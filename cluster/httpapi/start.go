@@ -14,6 +14,9 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
+// startOnce is a route of its own, because a node of release 0.5 would ignore a parameter, and replace an ended run.
+const startOnce = "/startOnce/{functionName}/{instanceId}"
+
 func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 	timeout, v := c.query.timeout(), c.query.view()
 	input, err := c.jsonBody()
@@ -33,12 +36,9 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 
 // startRequest returns the start that the URL of a call describes.
 func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req leader.StartRequest, err error) {
-	queue, once := c.query.queue(), c.query.startOnce()
+	queue, once := c.query.queue(), c.oncePolicy()
 	if c.query.err != nil {
 		return req, c.query.err
-	}
-	if once != nil && c.ref.ID == "" {
-		return req, invalid("startOnce needs an instance ID in the path")
 	}
 	work := history.Work{Hub: c.ref.Hub, Kind: history.OrchestratorWork, Name: c.path["functionName"], Version: c.query.text("version")}
 	if work.Name, err = h.code.resolve(ctx, work); err != nil {
@@ -76,12 +76,12 @@ func (q *query) timeout() time.Duration {
 	return q.seconds("timeout")
 }
 
-// startOnce returns the policy of a start that uses the existing run of its orchestrator, or nil.
-func (q *query) startOnce() leader.ReusePolicy {
-	if !q.flag("startOnce", false) {
+// oncePolicy returns the policy of a start that uses the existing run of its orchestrator, or nil.
+func (c *call) oncePolicy() leader.ReusePolicy {
+	if !strings.HasPrefix(c.route.pattern, startOnce) {
 		return nil
 	}
-	policy := q.replaced("replaceExisting")
+	policy := c.query.replaced("replaceExisting")
 	for _, s := range []history.Status{history.Pending, history.Running, history.Suspended, history.Completed, history.Failed, history.Canceled, history.Terminated} {
 		policy[s] = cmp.Or(policy[s], leader.KeepExisting)
 	}

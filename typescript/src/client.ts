@@ -38,10 +38,9 @@ export class Client extends TaskHubGrpcClient {
   /** Sends an event to an instance. If there is none, the same commit starts it. */
   async startAndRaise(orchestrator: string, id: string, event: string, data: unknown, options: StartOptions = {}): Promise<void> {
     const { input, version = this.#defaultVersion, queue, queueKey, replaceCompleted, startOnce } = options;
-    const ifExists = { replaceExisting: replaceCompleted ? "Completed" : undefined, startOnce: startOnce ? "true" : undefined };
     await this.#connection.send({
-      path: ["orchestrators", orchestrator, idSegment(id), "raiseEvent", event],
-      query: { input: JSON.stringify(input), version, queue, queueKey, ...ifExists },
+      path: [startOnce ? "startOnce" : "orchestrators", orchestrator, idSegment(id), "raiseEvent", event],
+      query: { input: JSON.stringify(input), version, queue, queueKey, replaceExisting: replaceCompleted ? "Completed" : undefined },
       ...message(data, options),
     });
   }

@@ -85,6 +85,12 @@ test("HTTP requests take the task hub and the token of the SDK's metadata", asyn
   assert.deepEqual(cluster.seen.map((r) => [r.url.searchParams.get("taskHub"), r.headers.get("authorization")]), [["münchen", "Bearer t"]]);
 });
 
+test("startOnce takes a route that an older node refuses", async () => {
+  const cluster = nodes(refusal(404, "no-route"));
+  await assert.rejects(new Client(cluster).startAndRaise("o", "i", "e", 1, { startOnce: true }), { reason: "no-route" });
+  assert.deepEqual(cluster.seen.map((r) => r.url.pathname), ["/runtime/webhooks/durabletask/startOnce/o/i/raiseEvent/e"]);
+});
+
 test("a name that a URL would lose is refused", async () => {
   await assert.rejects(new Client(nodes()).raise("i", "..", 1), /cannot carry/);
   await assert.rejects(new Client(nodes()).read("i", new Stream(".")).toEnd(), /cannot carry/);
