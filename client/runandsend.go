@@ -20,11 +20,12 @@ import (
 
 // RunAndRaise raises an event for the open run that has the ID of [StartOnce]. If there is none, it starts one whose first
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
-// refers to the run that got the event. With [WithID], that can be a run of another orchestrator.
+// refers to the run that accepted the event. With [WithID], that can be a run of another orchestrator.
 //
 // To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. In edition 2, that run also
-// gets the event if the open one completes without taking it. To replace a run with another
-// status deletes its failure, and the events that it has accepted and not handled. Rewind a failed run instead.
+// gets the event if the open one completes without taking it, and the handle then gives [ErrReplaced].
+// To replace a run with another status deletes its failure, and the events that it has accepted and not handled.
+// Rewind a failed run instead.
 //
 // If the instance has ended and is not replaced, the error is both [ErrExists] and [ErrEnded]. Other errors: those of
 // [Run] and [Raise]. To repeat the call safely, use [Client.WithMessageID].

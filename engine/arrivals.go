@@ -14,7 +14,8 @@ type arrivals struct {
 	queues    map[string]*queue
 	total     int       // how many arrived so far
 	kept      []arrival // those that wait to be received, in arrival order
-	keptBytes int64     // their payload
+	keptBytes int64     // their payload, with their starts
+	piles     piles
 	// unread has the promises whose callbacks have run, while the code has not looked at what
 	// they received; see [Handle.Read]. They are in arrival order.
 	unread []*Promise
@@ -30,6 +31,7 @@ type queue struct {
 	key         string
 	name        string // as the newest wait spelled it
 	arrived     []arrival
+	weight      int64 // of arrived; see [messageWeight]
 	waiting     []*Promise
 	undelivered int // how many were given to waits whose callbacks have not run yet
 	// check and handle are for updates. Without check, all are accepted. Without handle,
@@ -41,8 +43,9 @@ type queue struct {
 
 // arrival is an event or an update that has arrived.
 type arrival interface {
-	order() int    // its number in arrival order
-	position() int // see [Handle.Position]
+	order() int      // its number in arrival order
+	position() int   // see [Handle.Position]
+	startBytes() int // see [Execution.startBytes]
 	input() history.Payload
 	tags() map[string]string
 	untaken() history.Untaken
@@ -143,6 +146,7 @@ func (q *queue) takeOldest() arrival {
 	a := q.arrived[0]
 	q.arrived[0], q.arrived = nil, q.arrived[1:]
 	q.arrivals.drop(a)
+	q.count(a, -1)
 	return a
 }
 
@@ -242,7 +246,7 @@ func (q *queue) keep(a arrival) {
 	all := q.arrivals
 	at, _ = slices.BinarySearchFunc(all.kept, a, byOrder)
 	all.kept = slices.Insert(all.kept, at, a)
-	all.keptBytes += int64(len(a.input()))
+	q.count(a, 1)
 }
 
 // drop removes an arrival from those that wait. It is usually the oldest one, or nearly.
@@ -251,7 +255,6 @@ func (all *arrivals) drop(a arrival) {
 	copy(all.kept[1:at+1], all.kept[:at])
 	all.kept[0] = nil
 	all.kept = all.kept[1:]
-	all.keptBytes -= int64(len(a.input()))
 }
 
 // untaken describes the oldest events and updates that the code has not taken.

@@ -17,24 +17,27 @@ func (x *Execution) carry(episode *history.Episode, arrived []history.Event) {
 	}
 	unseen := append(x.unseen(&x.events), x.unseen(&x.updates.arrivals)...)
 	slices.SortFunc(unseen, func(a, b arrival) int { return cmp.Compare(a.position(), b.position()) })
-	for _, a := range unseen {
+	for _, a := range append(unseen, x.eventsBehindEnd(arrived)...) {
 		if u, ok := a.(*Update); ok {
 			episode.Carry(u.UpdateRequested)
 		} else {
 			episode.Carry(a.(arrivedEvent).EventRaised)
 		}
 	}
-	// An update that the code has not reached stays in the inbox. So the events behind it must stay there, too.
-	behindUpdate := false
-	for i := x.applied; i < len(arrived); i++ {
-		switch kind := arrived[i].Body.Kind(); {
-		case kind == history.KindUpdateRequested:
-			behindUpdate = true
-		case kind == history.KindEventRaised && behindUpdate:
-			episode.Unrecorded = append(episode.Unrecorded, history.UnrecordedUpdate{Index: i - 1})
-		case kind == history.KindEventRaised:
-			episode.Carry(arrived[i].Body)
+}
+
+// eventsStayFrom returns the index from which the events of a last episode are not recorded. An update that the code
+// has not reached stays in the inbox. If the next execution or run gets it, the events behind it must stay there, too.
+func (x *Execution) eventsStayFrom(arrived []history.Event) int {
+	if x.edition < 2 || !x.ended {
+		return len(arrived)
+	}
+	episode := history.Episode{Decided: x.decided}
+	for i, end := x.applied, episode.Completion(); end != nil && i < len(arrived); i++ {
+		goesOn := end.Status == history.ContinuedAsNew || end.Status == history.Completed && x.startBytes(arrived[i]) > 0
+		if goesOn && arrived[i].Body.Kind() == history.KindUpdateRequested {
+			return i
 		}
 	}
-	slices.SortFunc(episode.Unrecorded, func(a, b history.UnrecordedUpdate) int { return cmp.Compare(a.Index, b.Index) })
+	return len(arrived)
 }

@@ -15,6 +15,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 	x.noteRewoundTimes(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
+	defer x.countRecordedStarts(x.position)
 	if x.endLook(arrived) {
 		return
 	}
@@ -73,11 +74,11 @@ func (x *Execution) apply(e history.Event) {
 	case *history.TimerFired:
 		x.timerFired(b)
 	case *history.EventRaised:
-		x.raise(b, e.Time)
+		x.raise(b, e.Time, x.startBytes(e))
 	case *history.ExecutionCancelRequested:
 		x.cancelRequested(b)
 	case *history.UpdateRequested:
-		x.updateRequested(b)
+		x.updateRequested(b, x.startBytes(e))
 	case *history.ExecutionRewound:
 		// The code does not notice it: only outcomes that it has not seen come again.
 		x.rewound = x.now

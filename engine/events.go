@@ -15,10 +15,12 @@ type arrivedEvent struct {
 	at     time.Time
 	number int
 	place  int
+	start  int
 }
 
 func (e arrivedEvent) order() int              { return e.number }
 func (e arrivedEvent) position() int           { return e.place }
+func (e arrivedEvent) startBytes() int         { return e.start }
 func (e arrivedEvent) input() history.Payload  { return e.Input }
 func (e arrivedEvent) tags() map[string]string { return e.Tags }
 func (e arrivedEvent) untaken() history.Untaken {
@@ -67,8 +69,8 @@ func (h *Handle) Receive(name string, settled func(*Promise)) *Promise {
 }
 
 // raise handles an external event that arrived.
-func (x *Execution) raise(b *history.EventRaised, at time.Time) {
-	e := arrivedEvent{b, at, x.events.total, x.position}
+func (x *Execution) raise(b *history.EventRaised, at time.Time, startBytes int) {
+	e := arrivedEvent{b, at, x.events.total, x.position, startBytes}
 	x.events.total++
 	x.deliver(x.events.queue(history.EventName(b.Name)), e)
 }
@@ -110,10 +112,14 @@ func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents)
 
 // unseenEvents returns the events that the code has not seen at its end. arrived are those of the last episode.
 func (x *Execution) unseenEvents(arrived []history.Event) []arrival {
-	left := x.unseen(&x.events)
-	for _, e := range arrived[x.applied:] {
+	return append(x.unseen(&x.events), x.eventsBehindEnd(arrived)...)
+}
+
+// eventsBehindEnd returns the events that the last episode records, but has not applied.
+func (x *Execution) eventsBehindEnd(arrived []history.Event) (left []arrival) {
+	for _, e := range arrived[x.applied:x.eventsStayFrom(arrived)] {
 		if b, ok := e.Body.(*history.EventRaised); ok {
-			left = append(left, arrivedEvent{EventRaised: b, at: e.Time})
+			left = append(left, arrivedEvent{EventRaised: b, at: e.Time, start: x.startBytes(e)})
 		}
 	}
 	return left

@@ -28,6 +28,7 @@ func (h *Handle) PauseHandlers() (resume func()) {
 }
 
 // RemoveHandler refuses the updates of a name, also those that wait, until the code asks for that name again.
+// An update that can move on to the next run waits instead.
 func (h *Handle) RemoveHandler(name string) {
 	x := h.x
 	if x.unwinding || x.updates.stopped {
@@ -37,11 +38,32 @@ func (h *Handle) RemoveHandler(name string) {
 	q := x.updateQueue(name)
 	q.handle = nil
 	x.updates.setClosed(name, len(q.waiting) == 0)
+	var staying []*Update
 	for len(q.arrived) > 0 {
-		if u := q.takeOldest(); !x.handOver(q, u) {
-			h.reply(u.(*Update), nil, handlerHasEnded(name))
+		switch u := q.takeOldest().(*Update); {
+		case x.handOver(q, u):
+		case x.outlastsHandler(u):
+			staying = append(staying, u)
+		default:
+			h.reply(u, nil, handlerHasEnded(name))
 		}
 	}
+	for _, u := range staying {
+		q.keep(u)
+	}
+}
+
+// outlastsHandler reports whether an update has come with a start. The history lacks that if the code has taken the
+// update later in the same episode, so a replay looks for the refusal.
+func (x *Execution) outlastsHandler(u *Update) bool {
+	if !x.replay.active {
+		return u.start > 0
+	}
+	if x.replay.cursor == len(x.replay.recorded) {
+		return true
+	}
+	next, ok := x.replay.recorded[x.replay.cursor].Body.(*history.UpdateCompleted)
+	return !ok || next.Request != u.Request || next.Failure == nil || next.Failure.Type != history.FailureNoHandler
 }
 
 func handlerHasEnded(name string) *history.Failure {

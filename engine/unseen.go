@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -12,30 +11,49 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 	if x.level < history.EditionLevel {
 		return nil
 	}
-	behindEnd := 0 // events that are recorded, but were not applied
+	var behindEnd []arrival
 	if episode.Completion() != nil {
-		since = 0
-		for _, e := range arrived[x.applied:] {
-			if e.Body.Kind() == history.KindEventRaised {
-				behindEnd++
-			}
-		}
-		for _, u := range episode.Unrecorded {
-			if arrived[u.Index+1].Body.Kind() == history.KindEventRaised {
-				behindEnd--
-			}
-		}
+		since, behindEnd = 0, x.eventsBehindEnd(arrived)
+	}
+	events, updates := x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since)
+	if startBytesOf(events, updates, behindEnd) == 0 {
+		return nil
 	}
 	for newer := range behindEnd {
 		set.Add(false, newer)
 	}
-	for _, a := range x.unseenSince(&x.events, since) {
-		set.Add(false, x.events.total-1-a.order()+behindEnd)
+	for _, a := range events {
+		set.Add(false, x.events.total-1-a.order()+len(behindEnd))
 	}
-	for _, a := range x.unseenSince(&x.updates.arrivals, since) {
+	for _, a := range updates {
 		set.Add(true, x.updates.arrivals.total-1-a.order())
 	}
 	return set
+}
+
+// startBytes returns the size of the start with which an event or an update can move on to the next run. A replay has
+// it only if the code has not seen the message in the episode of its arrival.
+func (x *Execution) startBytes(e history.Event) int {
+	if !e.HasNote() || x.edition < 2 && e.Body.Kind() == history.KindEventRaised {
+		return 0
+	}
+	return len(e.Extra)
+}
+
+func startBytesOf(lists ...[]arrival) (sum int) {
+	for _, list := range lists {
+		for _, a := range list {
+			sum += a.startBytes()
+		}
+	}
+	return sum
+}
+
+// countRecordedStarts adds the starts that an episode leaves in the history to the size of that.
+func (x *Execution) countRecordedStarts(since int) {
+	if x.edition >= 2 {
+		x.historyBytes += startBytesOf(x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since))
+	}
 }
 
 // unseen returns the arrivals that the code has not seen, in arrival order.
@@ -56,26 +74,4 @@ func (x *Execution) unseenSince(of *arrivals, position int) (left []arrival) {
 	}
 	slices.SortFunc(left, byOrder)
 	return left
-}
-
-// maxBacklogQueues bounds what [Execution.backlog] costs in each episode.
-const maxBacklogQueues = 256
-
-// backlog returns [history.Episode].Backlog.
-func (x *Execution) backlog() (names []history.Untaken) {
-	events, updates := &x.events, &x.updates.arrivals
-	if len(events.kept)+len(updates.kept) <= history.MaxUntaken || len(events.queues)+len(updates.queues) > maxBacklogQueues || x.level < history.EditionLevel {
-		return nil
-	}
-	for _, all := range []*arrivals{events, updates} {
-		for _, name := range slices.Sorted(maps.Keys(all.queues)) {
-			if len(all.queues[name].arrived) > 0 {
-				names = append(names, history.Untaken{Name: name, Update: all == updates})
-			}
-		}
-	}
-	if len(names) > history.MaxUntaken {
-		return nil
-	}
-	return names
 }

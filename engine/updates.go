@@ -15,6 +15,7 @@ type Update struct {
 	*history.UpdateRequested
 	number int // its number in arrival order
 	place  int
+	start  int
 	// waited is true unless it went to its handler at once. Other code may then have run since its check.
 	waited  bool
 	replied bool
@@ -22,6 +23,7 @@ type Update struct {
 
 func (u *Update) order() int              { return u.number }
 func (u *Update) position() int           { return u.place }
+func (u *Update) startBytes() int         { return u.start }
 func (u *Update) input() history.Payload  { return u.Input }
 func (u *Update) tags() map[string]string { return u.Tags }
 func (u *Update) untaken() history.Untaken {
@@ -148,14 +150,14 @@ func (h *Handle) reply(u *Update, result history.Payload, failure *history.Failu
 
 // updateRequested accepts or refuses an update that arrived. On replay all updates are
 // accepted, because only accepted ones are recorded.
-func (x *Execution) updateRequested(b *history.UpdateRequested) {
+func (x *Execution) updateRequested(b *history.UpdateRequested, startBytes int) {
 	if !x.replay.active {
 		q := x.updates.arrivals.queues[b.Name]
 		if q == nil {
 			x.refuse(&history.Failure{Type: history.FailureNoHandler, Message: noHandler("update", b.Name, x.updates.names).Error()})
 			return
 		}
-		if q.closed && !x.updates.stopped {
+		if q.closed && !x.updates.stopped && startBytes == 0 {
 			x.refuse(handlerHasEnded(b.Name))
 			return
 		}
@@ -165,7 +167,7 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 		}
 	}
 	q := x.updateQueue(b.Name)
-	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, waited: q.handle == nil || !x.updates.handles()}
+	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, start: startBytes, waited: q.handle == nil || !x.updates.handles()}
 	x.updates.arrivals.total++
 	x.deliver(q, u)
 }
@@ -280,10 +282,10 @@ func (x *Execution) carriedUpdates() []*history.UpdateRequested {
 // unrecorded returns the updates of the episode that must not be recorded: those that were
 // refused, and those that arrived after the end. After a pause, it adds all events that were not applied.
 func (x *Execution) unrecorded(arrived []history.Event) []history.UnrecordedUpdate {
-	out := x.updates.refused
+	out, stayFrom := x.updates.refused, x.eventsStayFrom(arrived)
 	x.updates.refused = nil
 	for i, e := range arrived[x.applied:] {
-		if _, ok := e.Body.(*history.UpdateRequested); ok || x.pause.active {
+		if kind := e.Body.Kind(); kind == history.KindUpdateRequested || x.pause.active || kind == history.KindEventRaised && x.applied+i >= stayFrom {
 			out = append(out, history.UnrecordedUpdate{Index: x.applied + i - 1})
 		}
 	}

@@ -81,10 +81,10 @@ type Episode struct {
 	// NextLocal needs [EditionLevel].
 	NextLocal *NextLocal
 	// Unseen are the recorded events and updates that the code has not seen: those of this episode, and at the end
-	// all. It needs [EditionLevel].
+	// all. It is empty if none of them can move on to the next run. It needs [EditionLevel].
 	Unseen Unseen
-	// Backlog has each name of what Buffered counts, if Untaken cannot list all of that. It is empty if there are
-	// more than [MaxUntaken] names. It needs [EditionLevel].
+	// Backlog has the names with a large share of what Buffered counts, and then one entry without a name. It is empty
+	// while little waits. It needs [EditionLevel].
 	Backlog []Untaken
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.

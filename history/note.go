@@ -36,6 +36,8 @@ type Note struct {
 	With Body
 	// Timeout is that of such a start. It counts from when the start is carried out, and needs [EditionLevel].
 	Timeout time.Duration
+	// Moved is set beside the start of an event that has come from the run before. It needs [EditionLevel].
+	Moved bool
 	// Left is set on a recorded [OrchestratorStarted]. It is that of the [Episode].
 	Left *LeftEvents
 	// Timer is the name that the code has given to a [TimerCreated].
@@ -193,7 +195,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -226,6 +228,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pointer(c, &n.Guard)
 	pack.Number(c, &n.Timeout)
 	pack.Texts(c, &n.Releases)
+	c.Bool(&n.Moved)
 }
 
 // bodyField stores a body that may be nil.

@@ -169,7 +169,7 @@ func stored() map[string][2][]byte {
 		"kept-events": {rows.PieceKey(untakenKey(anAddress), 0), rows.PieceValue(1, (&kept{Outcome: history.EncodeEvents([]history.Event{event(&history.EventRaised{Name: "a"}), event(&history.EventRaised{Name: "b"})})}).encode())},
 		"releases":    {anAddress.RecordKey(), (&Record{Name: "order", Writer: 7, Caller: 8}).Encode()},
 		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", repeated: true}).Encode()},
-		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, startBytes: 3}).Encode()},
+		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, EditionUnknown: true}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
 		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
 		"to-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{

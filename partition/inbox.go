@@ -27,6 +27,8 @@ type InboxMessage struct {
 	// Succeeded is the attempt whose success the message reports, if that has written to streams. It is not stored.
 	// From format level 6 on, the event has an [Activity.ResultNote] instead.
 	Succeeded *history.Fence
+	// Inline bounds the bytes of its row that are in the entry itself, unless it is 0. It is not stored.
+	Inline int
 
 	omitted      int // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
 	omittedStart int // the part of them that is a start
@@ -123,6 +125,9 @@ func storeMessage(s Store, a Address, r *Record, m *InboxMessage, number uint64,
 	m.Number = number
 	r.Stored++
 	addStored(r, payloadBytes(m))
+	if m.Inline > 0 {
+		inline = min(inline, m.Inline)
+	}
 	m.Pieces = rows.SetWithin(s, inboxKey(a, number), history.EncodeEvents([]history.Event{m.Event}), inline)
 }
 

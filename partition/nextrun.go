@@ -17,13 +17,10 @@ import (
 // The history gets the start only if the code does not see the message in the turn in which it arrives.
 
 const (
-	// maxStartBytes bounds the starts in one history.
-	maxStartBytes = 32 << 20
-	// What a last turn passes on is bounded: in its entry, and with the pieces that go ahead. Each message counts with
-	// passedRowBytes besides its content.
-	passedInlineBytes = 8 << 20
-	passedBytes       = 2 * history.MaxPayloadBytes
-	passedRowBytes    = 400
+	// passedKeyBytes bounds what a last turn passes on, without the payloads: those can go ahead of the entry, and were
+	// bounded when they were accepted. A message counts with its keys, and with passedRowBytes.
+	passedKeyBytes = 24 << 20
+	passedRowBytes = 128
 )
 
 // movesOn reports whether a message can leave the history for the next run. Before edition 2, only updates can.
@@ -41,8 +38,8 @@ func (r *Record) keepStarts(events []history.Event, t Turn) {
 		if m.EndsPause() {
 			continue
 		}
-		if i--; search.finds(m.Event) && r.movesOn(m.Event, t) && r.startBytes < maxStartBytes {
-			events[i].Extra, r.startBytes = m.Event.Extra, r.startBytes+startBytes(m.Event)
+		if i--; search.finds(m.Event) && r.movesOn(m.Event, t) {
+			events[i].Extra = m.Event.Extra
 		}
 	}
 }
@@ -69,7 +66,7 @@ func (s *unseenSearch) finds(e history.Event) bool {
 // that move on have a start, and their payload for sure. It may return nothing if none does.
 func readUnseen(s Reader, a Address, r *Record, t Turn) (unseen []*InboxMessage, _ error) {
 	count := t.Episode.Unseen.Len()
-	if count == 0 || r.startBytes == 0 && !slices.ContainsFunc(t.Messages, (*InboxMessage).HasStart) {
+	if count == 0 {
 		return nil, nil
 	}
 	search, rewound, forked := unseenSearch{set: t.Episode.Unseen}, false, false
@@ -86,9 +83,13 @@ func readUnseen(s Reader, a Address, r *Record, t Turn) (unseen []*InboxMessage,
 	for _, m := range slices.Backward(t.Messages) {
 		visit(m.Event)
 	}
-	h := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(e history.Event) bool { return startBytes(e) == 0 }}
+	brief := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
+	whole := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(e history.Event) bool { return startBytes(e) == 0 }}
 	for episode := r.Episodes - 1; episode >= 0 && len(unseen) < count; episode-- {
-		events, err := h.Episode(s, episode)
+		events, err := brief.Episode(s, episode)
+		if lacksPayload(events, search) {
+			events, err = whole.Episode(s, episode)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read the unseen messages of %s: %w", a, err)
 		}
@@ -100,26 +101,27 @@ func readUnseen(s Reader, a Address, r *Record, t Turn) (unseen []*InboxMessage,
 	return unseen, nil
 }
 
+// lacksPayload reports whether a search will find a message with a start whose payload is omitted.
+func lacksPayload(events []history.Event, search unseenSearch) bool {
+	for _, e := range slices.Backward(events) {
+		if search.finds(e) && startBytes(e) > 0 && e.Omitted > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // losesStart reports whether a message from before a rewind or a fork must stay with its run. An update has had its
 // reply, and no call was meant for a fork.
 func losesStart(e history.Event, forked bool) bool {
 	return startBytes(e) > 0 && (forked || e.Body.Kind() == history.KindUpdateRequested)
 }
 
-// passing counts what a last turn passes on.
-type passing struct{ inline, all int }
-
-// fits adds a message, and reports whether there is room. After the first that has none, no other has.
-func (p *passing) fits(a Address, m *InboxMessage) bool {
-	size := m.PayloadBytes() + len(a.Hub) + len(a.ID) + passedRowBytes
-	switch b := m.Event.Body.(type) {
-	case *history.EventRaised:
-		size += len(b.Name) + b.Trace.Bytes() + history.TagBytes(b.Tags)
-	case *history.UpdateRequested: // two more rows remember it
-		size += len(b.Name) + history.TagBytes(b.Tags) + 3*len(b.Request) + 2*len(rows.Path(a))
+// shareEntry makes the payloads of messages that are stored together fit into one entry.
+func shareEntry(messages []*InboxMessage) {
+	for _, m := range messages {
+		m.Inline = max(littleCarried/len(messages), 1)
 	}
-	p.inline, p.all = p.inline+InlineBytes(size), p.all+size
-	return p.inline <= passedInlineBytes && p.all <= passedBytes
 }
 
 // carryStarts gives the messages that a turn carries to the next execution their starts.
@@ -132,10 +134,10 @@ func carryStarts(s Reader, a Address, r *Record, t Turn, first []*InboxMessage) 
 	for _, m := range unseen {
 		byKind[m.Event.Body.Kind()] = append(byKind[m.Event.Body.Kind()], m)
 	}
-	var room passing
+	shareEntry(first)
 	for _, m := range first {
 		if old := byKind[m.Event.Body.Kind()]; len(old) > 0 {
-			if byKind[m.Event.Body.Kind()] = old[1:]; old[0].HasStart() && room.fits(a, old[0]) {
+			if byKind[m.Event.Body.Kind()] = old[1:]; old[0].HasStart() {
 				m.Event.Extra = old[0].Event.Extra
 			}
 		}
@@ -143,30 +145,88 @@ func carryStarts(s Reader, a Address, r *Record, t Turn, first []*InboxMessage) 
 	return nil
 }
 
+// passing chooses the messages that move on. It must get them oldest first.
+type passing struct {
+	a Address
+	r *Record
+	t Turn
+
+	passed   []*InboxMessage
+	keyBytes int
+	// ignored has the names of the events that stay without a start. If the one that has started the run is among them,
+	// those that came with it stay, too. Otherwise code that never reads the name would run once for each.
+	ignored map[string]bool
+	// otherCode is set if the next run is one of another orchestrator.
+	otherCode bool
+}
+
+// add reports whether a message moves on.
+func (p *passing) add(s Reader, m *InboxMessage) (bool, error) {
+	u, ok := history.UntakenOf(m.Event)
+	if !m.HasStart() {
+		if ok && !u.Update {
+			p.ignored[history.EventName(u.Name)] = true
+		}
+		return false, nil
+	}
+	if err := RestorePayload(s, p.a, m); err != nil {
+		return false, err
+	}
+	note, err := m.Event.Note()
+	started, ok := note.With.(*history.ExecutionStarted)
+	if !ok {
+		return false, err
+	}
+	moves := started.ReplacesEnded // before edition 2, only the event of an orchestration does
+	if p.r.movesOn(m.Event, p.t) {
+		moves = p.r.IsRunOf(started.Name) && !p.otherCode && !(note.Moved && p.ignored[history.EventName(u.Name)])
+	}
+	if !moves || !p.fits(m) {
+		return false, nil
+	}
+	if p.passed = append(p.passed, m); len(p.passed) == 1 {
+		p.otherCode = !p.r.IsRunOf(started.Name)
+	}
+	return true, nil
+}
+
+// fits counts a message, and reports whether there is room. After the first that has none, no other has.
+func (p *passing) fits(m *InboxMessage) bool {
+	p.keyBytes += 2*len(rows.Path(p.a)) + passedRowBytes
+	if u, ok := m.Event.Body.(*history.UpdateRequested); ok { // two more rows remember it
+		p.keyBytes += 2 * (len(rows.Path(p.a)) + len(u.Request) + passedRowBytes)
+	}
+	return p.keyBytes <= passedKeyBytes
+}
+
 // ForNextRun returns the messages that move on from a turn that completes its run: those of the history, and then
 // those of t.Waiting. The episode that it returns neither lists nor fails them. The entry that records it must replace
 // the run.
-func ForNextRun(s Reader, a Address, r *Record, t Turn) (passed []*InboxMessage, _ history.Episode, _ error) {
+func ForNextRun(s Reader, a Address, r *Record, t Turn) ([]*InboxMessage, history.Episode, error) {
 	ep := t.Episode
 	unseen, err := readUnseen(s, a, r, t)
 	if err != nil {
 		return nil, ep, err
 	}
-	var room passing
+	p := passing{a: a, r: r, t: t, ignored: map[string]bool{}}
+	if len(unseen) == 0 && len(ep.Untaken) > 0 {
+		p.ignored[history.EventName(ep.Untaken[0].Name)] = true
+	}
 	var stay []history.Untaken
 	moved := map[string]bool{}
 	for _, m := range unseen {
-		if m.HasStart() && room.fits(a, m) {
-			passed = append(passed, m)
-			if u, ok := m.Event.Body.(*history.UpdateRequested); ok {
-				moved[u.Request] = true
-			}
-		} else if u, _ := history.UntakenOf(m.Event); !u.Update {
+		moves, err := p.add(s, m)
+		if err != nil {
+			return nil, ep, err
+		}
+		if update, ok := m.Event.Body.(*history.UpdateRequested); ok {
+			moved[update.Request] = moves
+		} else if u, _ := history.UntakenOf(m.Event); !moves {
 			u.Bytes += int(m.Event.Omitted)
 			stay = append(stay, u)
 		}
 	}
-	if len(passed) > 0 {
+	if len(p.passed) > 0 {
 		ep.Buffered, ep.Untaken, ep.Unseen = len(stay), stay[:min(len(stay), history.MaxUntaken)], nil
 		ep.Decided = slices.DeleteFunc(slices.Clone(ep.Decided), func(e history.Event) bool {
 			reply, ok := e.Body.(*history.UpdateCompleted)
@@ -174,21 +234,12 @@ func ForNextRun(s Reader, a Address, r *Record, t Turn) (passed []*InboxMessage,
 		})
 	}
 	for _, m := range t.Waiting {
-		if !m.HasStart() || !room.fits(a, m) {
-			continue
-		}
-		if err := RestorePayload(s, a, m); err != nil {
+		if _, err := p.add(s, m); err != nil {
 			return nil, ep, err
-		}
-		started, err := m.Start(t.Began)
-		if err != nil {
-			return nil, ep, err
-		}
-		if r.movesOn(m.Event, t) || started.ReplacesEnded { // that of an orchestration does in all editions
-			passed = append(passed, m)
 		}
 	}
-	return passed, ep, nil
+	shareEntry(p.passed)
+	return p.passed, ep, nil
 }
 
 // MoveUpdate changes the answer that is remembered for an update that has moved on. until is as for [ReadReceipt].

@@ -6,23 +6,25 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-func TestWhatMovesOnIsBounded(t *testing.T) {
-	const sent = 200
-	start := history.Note{With: &history.ExecutionStarted{Input: make([]byte, 200<<10)}}.Extra()
-	var turn Turn
-	for i := range sent {
-		turn.Messages = append(turn.Messages, &InboxMessage{Event: history.Event{ID: history.NoID, Body: &history.EventRaised{Name: "e"}, Extra: start}})
-		turn.Episode.Unseen.Add(false, i)
-	}
-	r := &Record{Edition: 2}
-	passed, ep, err := ForNextRun(nil, anAddress, r, turn)
-	if err != nil || len(passed) != 40 || ep.Buffered != sent-40 || len(ep.Untaken) != history.MaxUntaken {
-		t.Errorf("%d move on, %d stay, and %d are listed: %v", len(passed), ep.Buffered, len(ep.Untaken), err)
-	}
-
-	events := recordedEvents(turn)
-	r.keepStarts(events, turn)
-	if kept := copiedBytes(events); kept != r.startBytes || kept < maxStartBytes || kept > maxStartBytes+len(start) {
-		t.Errorf("the history has %d bytes of starts, and the record counts %d", kept, r.startBytes)
+func TestAllThatWasAcceptedMovesOnInOneEntry(t *testing.T) {
+	for sent, size := range map[int]int{200: 200 << 10, 10_000: 1 << 10} {
+		start := history.Note{With: &history.ExecutionStarted{Input: make([]byte, size)}}.Extra()
+		var turn Turn
+		for i := range sent {
+			turn.Messages = append(turn.Messages, &InboxMessage{Event: history.Event{ID: history.NoID, Body: &history.EventRaised{Name: "e"}, Extra: start}})
+			turn.Episode.Unseen.Add(false, i)
+		}
+		r := &Record{Edition: 2}
+		passed, ep, err := ForNextRun(nil, anAddress, r, turn)
+		if err != nil || len(passed) != sent || ep.Buffered != 0 {
+			t.Fatalf("%d of %d move on, and %d stay: %v", len(passed), sent, ep.Buffered, err)
+		}
+		if inline := sent * passed[0].Inline; inline == 0 || inline > littleCarried {
+			t.Errorf("the entry has %d bytes of them", inline)
+		}
+		events := recordedEvents(turn)
+		if r.keepStarts(events, turn); copiedBytes(events) != sent*len(start) {
+			t.Errorf("the history has %d bytes of starts", copiedBytes(events))
+		}
 	}
 }

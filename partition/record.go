@@ -160,11 +160,12 @@ type Record struct {
 	OtherReleases []string
 	// Backlog is that of the last [history.Episode].
 	Backlog []history.Untaken
-	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. startBytes is
-	// the size of the starts that messages have in the history. They need format level 7.
+	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. They need
+	// format level 7.
 	inherited     []history.Untaken
 	moreInherited int64
-	startBytes    int
+	// EditionUnknown is set from that level on if the execution has ended before its first turn.
+	EditionUnknown bool
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
@@ -186,7 +187,7 @@ func (r *Record) Encode() []byte {
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
-			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.startBytes > 0,
+			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
 			r.Release != "", len(r.OtherReleases) > 0))
 	r.fields(c)
 	return c.W.Bytes()
@@ -301,7 +302,7 @@ func (r *Record) fields(c *pack.Codec) {
 	rows.ValuesField(c, &r.Backlog)
 	rows.ValuesField(c, &r.inherited)
 	pack.Number(c, &r.moreInherited)
-	pack.Number(c, &r.startBytes)
+	c.Bool(&r.EditionUnknown)
 	pack.Text(c, &r.Release)
 	pack.Texts(c, &r.OtherReleases)
 }

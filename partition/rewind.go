@@ -177,13 +177,12 @@ func (w *rewinding) shorten() error {
 
 // measure sets what the record says about the length and the edition of the history.
 func (r *Record) measure(rows [][]history.Event) {
-	r.Episodes, r.Events, r.LastID, r.Edition, r.startBytes = int64(len(rows)), 0, history.NoID, 0, 0
+	r.Episodes, r.Events, r.LastID, r.Edition, r.EditionUnknown = int64(len(rows)), 0, history.NoID, 0, false
 	for _, events := range rows {
 		r.Edition = cmp.Or(r.Edition, history.EditionIn(events))
 		r.Events += int64(len(events))
 		for _, e := range events {
 			r.LastID = max(r.LastID, e.ID)
-			r.startBytes += startBytes(e)
 		}
 	}
 }

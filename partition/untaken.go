@@ -24,11 +24,11 @@ func (r *Record) AddUntaken(u history.Untaken) {
 	}
 }
 
-// InheritUntaken lets a new run show what the one that it replaces has not taken, if that is of edition 2, and what that
+// InheritUntaken lets a new run show what the one that it replaces has not taken, if that may be of edition 2, and what that
 // has inherited.
 func (r *Record) InheritUntaken(old *Record) {
 	all, more := old.inherited, old.moreInherited
-	if old.Edition >= 2 && len(old.Untaken) > 0 {
+	if (old.Edition >= 2 || old.EditionUnknown) && len(old.Untaken) > 0 {
 		all, more = slices.Concat(all, old.Untaken), more+old.Buffered-int64(len(old.Untaken))+old.DroppedEvents
 	}
 	cut := max(len(all)-history.MaxUntaken, 0)

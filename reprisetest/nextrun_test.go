@@ -154,6 +154,27 @@ func TestUnseenUpdateMovesOn(t *testing.T) {
 	}
 }
 
+func TestUpdateMovesOnAfterTheScopeOfItsHandler(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, talkCode, func(o *reprise.Orchestration, in string) (string, error) {
+			err := o.Scope(func(o *reprise.Orchestration) error {
+				talkAsk.Handle(o, func(string) (string, error) { return in, nil })
+				_, err := talkSay.Await(o)
+				return err
+			})
+			return in, errors.Join(err, o.Sleep(2*time.Second))
+		})
+		c := start(t, r).Client()
+		say(t, c, "1", "bye")
+		_, err := client.Update(t.Context(), c, "t", talkAsk, "may replace nothing")
+		wantKinds(t, err, client.ErrNoHandler)
+		if _, got, err := client.RunAndUpdate(t.Context(), c, talkCode, "2", talkAsk, "u", reopening...); got != "2" || err != nil {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
 func TestUnseenEventMovesOn(t *testing.T) {
 	for name, story := range map[string]func(*testing.T, *client.Client){
 		"with its options": func(t *testing.T, c *client.Client) {
@@ -177,11 +198,56 @@ func TestUnseenEventMovesOn(t *testing.T) {
 				t.Errorf("why says %q, %v", why.Sentences, err)
 			}
 		},
-		"a call starts one run": func(t *testing.T, c *client.Client) {
+		"an unread name starts one run": func(t *testing.T, c *client.Client) {
 			for _, input := range []string{"1-", "2-", "3-"} {
 				say(t, c, input, "a")
 			}
-			wantTalks(t, c, "1-: 2-: 3-:", 1, 2)
+			time.Sleep(2 * time.Second) // simulated; the second run saves
+			say(t, c, "4", "b")
+			wantTalks(t, c, "1-: 2-: 4:b", 0, 3)
+		},
+		"not to another orchestrator": func(t *testing.T, c *client.Client) {
+			say(t, c, "1", "a")
+			_, err := client.RunAndRaise(t.Context(), c, talkRelay, "other", talkSay, "x", reopening...)
+			wantKinds(t, err, nil)
+			say(t, c, "2", "b")
+			wantTalks(t, c, "1:a 2:b", 0, 1)
+		},
+		"its sender gets no result of the old run": func(t *testing.T, c *client.Client) {
+			say(t, c, "1", "a")
+			h, err := client.RunAndRaise(t.Context(), c, talkCode, "2", talkSay, "b", reopening...)
+			wantKinds(t, err, nil)
+			_, err = h.Result(t.Context())
+			wantKinds(t, err, client.ErrReplaced)
+			wantTalks(t, c, "1:a 2:b", 0, 0)
+		},
+		"into a full queue with newer limits": func(t *testing.T, c *client.Client) {
+			places := func(n int) client.StartOption {
+				return client.InQueue(reprise.NewQueue("talks", reprise.PerKey(n), reprise.RefuseWhenFull()), "k")
+			}
+			say(t, c, "1", "a")
+			say(t, c, "2", "b", places(100))
+			holder, err := client.Run(t.Context(), c, talkCode, "waits", places(1))
+			wantKinds(t, err, nil)
+			time.Sleep(5 * time.Second) // simulated; the event moves on
+			if in, err := c.Status(t.Context(), "t"); err != nil || in.Status != history.Pending {
+				t.Fatalf("the next run is %v: %v", in.Status, err)
+			}
+			wantKinds(t, c.Terminate(t.Context(), holder.ID(), nil), nil)
+			wantTalks(t, c, "1:a 2:b", 0, 0)
+		},
+		"visible after an end before the first turn": func(t *testing.T, c *client.Client) {
+			say(t, c, "1", "a", client.WithStartAt(time.Now().Add(time.Hour)))
+			wantKinds(t, c.Terminate(t.Context(), "t", nil), nil)
+			say(t, c, "2", "b", client.ReplaceExisting(history.Terminated))
+			wantTalks(t, c, "2:b", 0, 1)
+		},
+		"with rows that go ahead of the entry": func(t *testing.T, c *client.Client) {
+			say(t, c, "1>", "a")
+			for range 18 {
+				say(t, c, "2-", strings.Repeat("b", 250_000))
+			}
+			wantTalks(t, c, "1>:a -: 2-:", 18, 0)
 		},
 		"from the outbox": func(t *testing.T, c *client.Client) {
 			say(t, c, "1", "a")
@@ -222,8 +288,16 @@ func TestUnseenEventMovesOn(t *testing.T) {
 			say(t, c, "2", "b")
 			time.Sleep(3 * time.Second) // simulated; the result of the save is stored before the next event
 			say(t, c, "3", "c")
+			asked := make(chan error, 1)
+			go func() {
+				_, _, err := client.RunAndUpdate(t.Context(), c, talkCode, "4", talkAsk, "u", reopening...)
+				asked <- err
+			}()
+			time.Sleep(time.Second) // simulated; the update is stored
+			say(t, c, "5", "d")
 			wantKinds(t, c.Resume(t.Context(), "t", ""), nil)
-			wantTalks(t, c, "1:a 2:b 3:c", 0, 0)
+			wantKinds(t, <-asked, nil)
+			wantTalks(t, c, "1:a 2:b 3:c 4:u 5:d", 0, 0)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

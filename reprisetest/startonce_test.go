@@ -68,7 +68,7 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 	})
 }
 
-// An earlier message, which also moves on, asks for another orchestrator.
+// An earlier message asks for another orchestrator, so it stays.
 func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
 	chat, other, said := reprise.NewOrchestrator[int, int]("chat"), reprise.NewOrchestrator[int, int]("other"), reprise.NewEvent[int]("said")
 	synctest.Test(t, func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
 		_, second := client.RunAndRaise(ctx, c, chat, 2, said, 2, client.StartOnce("c"), client.ReplaceExisting())
 		time.Sleep(90 * time.Second)
 		in, err := c.Status(ctx, "c")
-		if err = errors.Join(started, first, second, err); err != nil || in.Name != "chat" || string(in.Input) != "2" || len(in.Untaken) != 2 {
+		if err = errors.Join(started, first, second, err); err != nil || in.Name != "chat" || string(in.Input) != "2" || len(in.Untaken) != 2 || !in.Untaken[1].Replaced {
 			t.Errorf("the next run is %s(%s) with %v: %v", in.Name, in.Input, in.Untaken, err)
 		}
 	})

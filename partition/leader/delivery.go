@@ -122,7 +122,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		return dl.episodes.scheduleStart(in, m)
 	}
 	if started.Queue != nil {
-		return dl.episodes.enqueue(in, m, nil, true)
+		return dl.episodes.enqueue(in, m, nil, !m.passed)
 	}
 	return dl.instances.post(in, m)
 }

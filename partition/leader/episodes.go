@@ -165,7 +165,9 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	arrived := make([]history.Event, 0, 1+len(j.messages))
 	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}, Extra: note})
 	for _, m := range j.messages {
-		if !m.EndsPause() {
+		if m.HasStart() && in.record.Worker == nil && ep.cfg.atLevel(history.EditionLevel) { // the engine counts it
+			arrived = append(arrived, m.Event)
+		} else if !m.EndsPause() {
 			arrived = append(arrived, m.Recorded())
 		}
 	}

@@ -39,10 +39,10 @@ func awaits(r *partition.Record, name string) bool {
 	return slices.ContainsFunc(r.Awaits, func(awaited string) bool { return history.EventName(awaited) == history.EventName(name) })
 }
 
-// mayPileUp reports whether the history may have untaken messages with the name of m.
+// mayPileUp reports whether the name of m may have a large share of the untaken messages in the history.
 func mayPileUp(r *partition.Record, m history.Untaken) bool {
 	names := r.Backlog
-	if r.Buffered <= int64(len(r.Untaken)) {
+	if len(names) == 0 && r.Buffered <= int64(len(r.Untaken)) {
 		names = r.Untaken
 	}
 	return len(names) == 0 || slices.ContainsFunc(names, func(u history.Untaken) bool {

@@ -23,7 +23,7 @@ type message struct {
 	// withdrawn. since is when it came, by the loop's uptime.
 	done  bool
 	since time.Duration
-	// passed is set if the next run gets it; see [episodes.forNextRun].
+	// passed is set if the next run gets it, and on the start of that run; see [episodes.forNextRun].
 	passed bool
 	// yields is set for an event of an orchestration that came while [loadedInstance.starves].
 	yields bool

@@ -3,7 +3,6 @@ package leader
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -55,7 +54,7 @@ func (q *request) startNote(l *loop, in *loadedInstance) []byte {
 	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace || !l.cfg.atLevel(history.EditionLevel) {
 		return nil
 	}
-	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && in.record.Edition < 2 {
+	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && in.record.Edition < 2 || !in.record.IsRunOf(q.orStart.start.Name) {
 		return nil
 	}
 	return history.Note{With: q.orStart.start.started(), Timeout: q.orStart.start.Timeout}.Extra()
@@ -84,48 +83,43 @@ func (ep *episodes) forNextRun(in *loadedInstance, j *job) (passed []*partition.
 	return passed, err
 }
 
-// passToNextRun starts the next run with one of these messages, and gives it all of them, in the entry that ends
-// their run.
+// passToNextRun starts the next run with the first of these messages, and gives it all of them, in the entry that ends
+// their run. The newest notice must be that of the end.
 func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxMessage) error {
 	if len(passed) == 0 {
 		return nil
 	}
-	starter, started, err := nextStart(in.record, passed, dl.now)
+	started, err := passed[0].Start(dl.now)
 	if err != nil {
 		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 	}
-	started.ReplacesEnded = true
-	if err := dl.deliverStart(in, started, newMessage(dl.now, started)); err != nil {
+	start, edition2 := newMessage(dl.now, started), in.record.Edition >= 2
+	end := dl.state.open.notices[len(dl.state.open.notices)-1]
+	started.ReplacesEnded, start.passed = true, true
+	if err := dl.deliverStart(in, started, start); err != nil {
 		return err
 	}
 	for i, old := range passed {
 		m := newMessage(dl.now, old.Event.Body)
-		if i != starter {
-			m.Event.Extra = old.Event.Extra
+		update := m.Event.Body.Kind() == history.KindUpdateRequested
+		if m.Inline = old.Inline; i > 0 {
+			note, err := old.Event.Note()
+			if err != nil {
+				return fmt.Errorf("start the next run of %s: %w", in.addr, err)
+			}
+			note.Moved = edition2 && !update
+			m.Event.Extra = note.Extra()
 		}
-		if m.Event.Body.Kind() == history.KindUpdateRequested {
-			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == starter})
+		if update {
+			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
 		} else {
-			err = dl.deliverOrKeep(in, m)
+			end.passedEvents, err = edition2, dl.deliverOrKeep(in, m)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return dl.instances.store(in)
-}
-
-// nextStart returns which message starts the next run, and its start. That is the first one, unless it would change the
-// orchestrator while a client's message names the old one: that call may have had [StartRequest].SameOrchestrator.
-func nextStart(old *partition.Record, passed []*partition.InboxMessage, now time.Time) (int, *history.ExecutionStarted, error) {
-	for i, m := range passed {
-		started, err := m.Start(now)
-		if err != nil || old.IsRunOf(started.Name) && (i == 0 || !started.ReplacesEnded) {
-			return i, started, err
-		}
-	}
-	started, err := passed[0].Start(now)
-	return 0, started, err
 }
 
 // passUpdate gives the next run an update. Its callers ask again, and so learn of that run.

@@ -62,7 +62,7 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 		return err
 	}
 	if answer == nil || answer.Tentative { // the start time has come while it booked
-		return ep.askForPlace(in, mayRefuse)
+		return ep.askForPlace(in, mayRefuse, start.passed)
 	}
 	fx := partition.EnterQueue(&ep.state, in.addr, in.record, answer, ep.now)
 	ep.timers.addAll(fx.Armed)
@@ -72,12 +72,16 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 	return ep.instances.store(in)
 }
 
-// askForPlace makes the first ask of an instance: a new one, or one whose scheduled start has come.
-func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse bool) error {
+// askForPlace makes the first ask of an instance: a new one, or one whose scheduled start has come. If the start
+// has waited, newer ones may have declared other limits.
+func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) error {
 	if why := partition.WhyNotQueued(in.addr, in.record); why != nil {
 		return ep.refuseRun(in, why)
 	}
 	fx := partition.AskForPlace(&ep.state, in.addr, in.record, ep.now, mayRefuse)
+	if waited {
+		fx.Sent[0].Event.Body.(*history.QueueMessage).OldLimits = true
+	}
 	ep.timers.addAll(fx.Armed)
 	if err := ep.lanes.send(fx.Sent); err != nil {
 		return err

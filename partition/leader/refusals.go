@@ -23,7 +23,7 @@ func validUnrecorded(j *job) bool {
 		case kind == history.KindExecutionStarted || kind == history.KindOrchestratorStarted:
 			return false
 		case u.Failure == nil && stopsEarly: // the code has not reached it
-		case u.Failure == nil && kind == history.KindEventRaised && end != nil && end.Status == history.ContinuedAsNew: // it stays behind an update
+		case u.Failure == nil && kind == history.KindEventRaised && end != nil && (end.Status == history.ContinuedAsNew || end.Status == history.Completed && last >= 0): // it stays behind an update
 		case kind != history.KindUpdateRequested || u.Failure == nil && end == nil:
 			return false
 		}

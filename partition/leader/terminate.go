@@ -87,6 +87,7 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 		in.messages = append(in.messages[:i:i], in.messages[i+1:]...)
 	}
 	begun := taken == nil
+	in.record.EditionUnknown = !begun && ep.cfg.atLevel(history.EditionLevel)
 	if ep.cfg.atLevel(history.EffectsLevel) { // the next rewind needs what these have kept
 		isRewind := func(m *message) bool { return m.Event.Body.Kind() == history.KindExecutionRewound }
 		for _, m := range in.messages {

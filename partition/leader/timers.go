@@ -247,7 +247,7 @@ func (ts *timers) fire(in *loadedInstance, t partition.Timer) error {
 			return nil
 		}
 		if in.record.Place != nil {
-			return ts.instances.delivery.episodes.askForPlace(in, true)
+			return ts.instances.delivery.episodes.askForPlace(in, true, true)
 		}
 		ts.instances.requestTurn(in)
 	case partition.PlaceTimer:

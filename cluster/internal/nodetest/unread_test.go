@@ -90,3 +90,26 @@ func TestAwaitedEventFloodsNoRun(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitingEventDoesNotLockOutItsName(t *testing.T) {
+	for _, names := range []int{1, 100} {
+		t.Run(fmt.Sprint(names), func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.configure = func(c *cluster.Config) { c.Limits.Events = 100 }
+				w.bind = func(r *reprise.Registry, _ string) { bindDeaf(r) }
+				n := w.start("a", 1)
+				w.ready()
+				ref := w.launch(n, startOf("deaf", "d", 0))
+				for i := range 103 {
+					name := fmt.Sprint("noise-", i%names)
+					if pass(10 * time.Millisecond); i >= 100 {
+						name = "stop"
+					}
+					if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: name}); err != nil {
+						t.Fatalf("event %d: %v", i, err)
+					}
+				}
+			})
+		})
+	}
+}
