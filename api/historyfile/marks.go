@@ -39,6 +39,9 @@ func (m marks) addTo(e *history.Event) (err error) {
 // noteForReplay returns the part of a note on which decisions depend, or nil.
 func noteForReplay(e history.Event) ([]byte, error) {
 	note, err := e.Note()
+	if _, ok := note.With.(*history.ExecutionStarted); ok { // its size counts for ShouldContinueAsNew
+		return e.Extra, nil
+	}
 	if err != nil || len(note.Strays) == 0 && note.Timer == "" {
 		return nil, err
 	}
