@@ -146,18 +146,25 @@ func (c *Client) EndCanary(ctx context.Context) error {
 }
 
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. Their running
-// attempts may finish. A canary loses its share, and can be ended or replaced at once. Errors: [ErrInvalid], [ErrRefused].
+// attempts may finish. A canary loses its share, and can be ended or replaced at once. Its runs of edition 2 wait; see
+// [Client.MoveRuns]. Errors: [ErrInvalid], [ErrRefused].
 func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
-	return c.withdraw(ctx, c.general("withdraw-release", "withdraw release %q", release), release, false)
+	return c.withdraw(ctx, c.general("withdraw-release", "withdraw release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release})
 }
 
 // ReadmitRelease undoes [Client.WithdrawRelease]. A canary does not get its share back.
 func (c *Client) ReadmitRelease(ctx context.Context, release string) error {
-	return c.withdraw(ctx, c.general("readmit-release", "readmit release %q", release), release, true)
+	return c.withdraw(ctx, c.general("readmit-release", "readmit release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Undo: true})
 }
 
-func (c *Client) withdraw(ctx context.Context, what call, release string, undo bool) error {
-	req := &reprisev1.WithdrawReleaseRequest{Release: history.ReleaseName(release), Undo: undo}
+// MoveRuns withdraws a release, and lets other releases take all its runs. Their calls keep the inputs that it has made,
+// so these must mean the same to the other releases.
+func (c *Client) MoveRuns(ctx context.Context, release string) error {
+	return c.withdraw(ctx, c.general("move-runs", "move the runs of release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Move: true})
+}
+
+func (c *Client) withdraw(ctx context.Context, what call, req *reprisev1.WithdrawReleaseRequest) error {
+	req.Release = history.ReleaseName(req.Release)
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.WithdrawRelease, req)
 	return err
 }

@@ -248,7 +248,7 @@ func (n *Node) programs(name string) (all []string) {
 // newCalls returns what chooses the releases for activities. It uses the other parts only later.
 func (n *Node) newCalls() *calls.Router {
 	return calls.New(calls.Config{
-		Hosts: n.hostsOfCalls, Withdrawn: n.isWithdrawn, BoundAs: n.boundAs, Dev: n.cfg.Dev, Self: string(n.self), Log: n.log, Ctx: n.ctx,
+		Hosts: n.hostsOfCalls, Withdrawn: n.isWithdrawn, KeepsRuns: n.keepsRuns, BoundAs: n.boundAs, Dev: n.cfg.Dev, Self: string(n.self), Log: n.log, Ctx: n.ctx,
 		Load:    func() ([]byte, error) { return lastwords.Load(n.cfg.FS, n.cfg.FS.PathJoin(n.cfg.DataDir, calls.File)) },
 		Store:   func(b []byte) error { return n.data.ReplaceFile(calls.File, b) },
 		Enabled: func() bool { return n.layouts.AtLevel(history.EffectsLevel) },

@@ -29,6 +29,8 @@ func (n *Node) withGoWorkers(instance history.Work, causes []history.Cause, onSD
 		c := &causes[i]
 		switch {
 		case c.More > 0:
+		case c.Code == string(reason.KeptForRelease): // other workers would not help
+			c.OnGoWorker = true
 		case c.Kind == history.WaitsForActivity:
 			activity := n.boundAs(history.Work{Hub: instance.Hub, Kind: history.ActivityWork, Name: c.Target})
 			c.OnGoWorker = n.onlyOnGoWorkers(activity)
@@ -147,6 +149,8 @@ func (n *Node) troubleWithGoWorkers(hub history.TaskHub, t *history.Trouble, c *
 	switch {
 	case !n.onlyOnGoWorkers(work):
 		return false
+	case c.Code == string(reason.KeptForRelease):
+		t.Title = reason.KeptForRelease.Title(work.String())
 	case reason.Code(c.Code).Is(reason.Unbound):
 		t.Title = fmt.Sprintf("%v waits for a worker", work)
 		n.whyNoGoWorker(work, c)

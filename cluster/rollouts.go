@@ -26,6 +26,7 @@ func (n *Node) prepareRollouts() {
 		FS: n.cfg.FS, Dir: n.cfg.DataDir, Replace: n.data.ReplaceFile, RPC: n.rpc, Log: n.log, Freed: n.bindingsChanged, Drained: n.drains.has,
 		Workers: func() []history.Worker { return n.directory.GoWorkers() },
 		Self:    rollout.Host{ID: n.releaseOf(nil, n.self), Inputs: n.code.inputs.Orchestrators}, Nodes: n.nodesFor, IsNode: n.isReleaseOfNode,
+		IsKept: n.calls.IsKept, WithdrawnAs: n.calls.WithdrawnAs,
 		Binding: n.calls.Binding, SDKActivities: func() map[history.Work]bool { return n.directory.SDKActivities() },
 	})
 	n.goPreflight = rollout.NewPreflight(rollout.PreflightConfig{

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -12,6 +13,15 @@ import (
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. With undo, they
 // get work again. It returns when that is committed. Errors: as for [Node.SetTaskHub].
 func (n *Node) WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error {
+	return n.withdraw(ctx, hub, release, undo, false)
+}
+
+// MoveRuns is [Node.WithdrawRelease], and also lets other releases take the runs that would wait for this one.
+func (n *Node) MoveRuns(ctx context.Context, hub history.TaskHub, release string) error {
+	return n.withdraw(ctx, hub, release, false, true)
+}
+
+func (n *Node) withdraw(ctx context.Context, hub history.TaskHub, release string, undo, move bool) error {
 	if err := checkHubOfWorkers(hub); err != nil {
 		return err
 	}
@@ -22,7 +32,7 @@ func (n *Node) WithdrawRelease(ctx context.Context, hub history.TaskHub, release
 		return err
 	}
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
-		return n.control.AskToWithdraw(ctx, to, cluster, hub, history.ReleaseName(release), undo)
+		return n.control.AskToWithdraw(ctx, to, cluster, hub, history.ReleaseName(release), undo, move)
 	})
 }
 
@@ -31,11 +41,20 @@ func (n *Node) isWithdrawn(hub history.TaskHub, release string) bool {
 	return l != nil && l.IsWithdrawn(hub, release)
 }
 
+func (n *Node) keepsRuns(hub history.TaskHub, release string) bool {
+	l := n.layouts.Current()
+	return l != nil && l.KeepsRuns(hub, release)
+}
+
 // followReleases is called with each new layout.
 func (n *Node) followReleases() {
-	if n.goIndex.SetWithdrawn(n.layouts.Current().Withdrawn) {
+	if l := n.layouts.Current(); n.goIndex.SetWithdrawn(l.Withdrawn, l.Moved) {
 		n.gateway.FollowWithdrawals()
 		n.workersChanged() // also without workers: nothing waits for them any more
+		n.bindingsChanged()
 	}
-	n.goIndex.SetCanaries(n.layouts.Current().Canaries)
+	if all := n.layouts.Current().Canaries; !maps.Equal(n.goIndex.Canaries(), all) {
+		n.goIndex.SetCanaries(all)
+		n.calls.Changed() // calls may have waited for a canary
+	}
 }

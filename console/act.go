@@ -132,7 +132,7 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planRevoke(ctx, v, true), nil
 	case v.Get("action") == "canary" || v.Get("action") == "end-canary":
 		return planCanary(ctx, v)
-	case v.Get("action") == "withdraw" || v.Get("action") == "readmit":
+	case v.Get("action") == "withdraw" || v.Get("action") == "readmit" || v.Get("action") == "move-runs":
 		return planWithdrawal(ctx, v), nil
 	case v.Get("action") == "expiry":
 		return planExpiry(ctx, v)

@@ -58,10 +58,15 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 	p := &plan{Verb: "Withdraw", Subject: "A release of Go workers", Back: v.To("releases"), Fields: []field{{"release", "Release", "v2"}}}
 	p.Consequences = []string{
 		"Its workers get no more work, even after a restart. Running attempts may finish.",
-		"Its open runs move to other releases that fit them. If there is none, they wait.",
+		"Its runs of edition 2 wait until you move them. Those of earlier editions move at once.",
+		"A call that moves keeps its input, so that must mean the same to the other releases.",
 	}
 	change := v.client.WithdrawRelease
-	if v.Get("action") == "readmit" {
+	switch v.Get("action") {
+	case "move-runs":
+		p.Verb, change = "Move runs", v.client.MoveRuns
+		p.Consequences[1] = "Other releases take all its runs, also those that you rewind later."
+	case "readmit":
 		p.Verb, change = "Readmit", v.client.ReadmitRelease
 		p.Consequences = []string{"Its workers get work again. A canary does not get its share back."}
 	}

@@ -39,6 +39,8 @@ type TaskOptions struct {
 	// Caller is the [Episode].Release that has called the activity, if that matters. Only a leader sets it, for its
 	// dispatcher. It is no part of an event.
 	Caller uint64 `msgpack:"-" json:"-"`
+	// Home names that release for each call of edition 2 on a Go worker. It is no part of an event either.
+	Home string `msgpack:"-" json:"-"`
 }
 
 // Bounds of task options.

@@ -44,6 +44,8 @@ type Note struct {
 	Timer string
 	// Caller is set on the message with the start of a child: the [Episode].Release that has started it.
 	Caller uint64
+	// Home names that release, if the parent has edition 2 and runs on a Go worker. It needs [EditionLevel].
+	Home string
 	// ClockRead is set on the first step, message or end after the code has read the clock. It is the position in the
 	// history, from 1, of the episode that has done so last.
 	ClockRead int64
@@ -195,7 +197,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != ""))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -229,6 +231,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.Timeout)
 	pack.Texts(c, &n.Releases)
 	c.Bool(&n.Moved)
+	pack.Text(c, &n.Home)
 }
 
 // bodyField stores a body that may be nil.

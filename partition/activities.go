@@ -31,7 +31,7 @@ type Activity struct {
 	// LastFailed is the newest attempt whose failure was counted. Only attempts with a higher
 	// fence belong to the present Attempt.
 	LastFailed history.Fence
-	// Options are those of the TaskScheduled event, with [Turn].Caller. Nil: none.
+	// Options are those of the TaskScheduled event, with [Turn].Caller and [Record].Home. Nil: none.
 	Options *history.TaskOptions
 	// Outside is the attempt that is completed from outside. Zero: none. No node gets it
 	// again.
@@ -96,6 +96,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Home() != "":
+		fields = 41
 	case a.Failures > 0:
 		fields = 40
 	case a.Panic != nil:
@@ -166,13 +168,14 @@ func (a *Activity) fields(c *pack.Codec) {
 	c.Bool(&a.Waits)
 	c.Bool(&a.Resumes)
 	c.Time(&a.Declared)
-	caller := a.Caller()
+	caller, home := a.Caller(), a.Home()
 	pack.Number(c, &caller)
-	a.setCaller(caller)
 	c.Bool(&a.Canceled)
 	pack.Text(c, &a.CancelReason)
 	rows.ValueField(c, &a.Panic)
 	pack.Number(c, &a.Failures)
+	pack.Text(c, &home)
+	a.setCaller(caller, home)
 }
 
 // Caller returns [history.TaskOptions].Caller.
@@ -183,11 +186,19 @@ func (a *Activity) Caller() uint64 {
 	return a.Options.Caller
 }
 
+// Home returns [history.TaskOptions].Home.
+func (a *Activity) Home() string {
+	if a.Options == nil {
+		return ""
+	}
+	return a.Options.Home
+}
+
 // setCaller leaves the options of the event as they are.
-func (a *Activity) setCaller(release uint64) {
-	if release != a.Caller() {
+func (a *Activity) setCaller(release uint64, home string) {
+	if release != a.Caller() || home != a.Home() {
 		a.Options = new(*cmp.Or(a.Options, &history.TaskOptions{}))
-		a.Options.Caller = release
+		a.Options.Caller, a.Options.Home = release, home
 	}
 }
 

@@ -37,7 +37,7 @@ func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskSc
 		activity.Declared = declared
 	}
 	activity.setLimits(now)
-	activity.setCaller(caller)
+	activity.setCaller(caller, r.Home)
 	s.Set(a.ActivityKey(taskID), activity.Encode())
 	for _, timer := range activity.Timers(a, taskID) {
 		rows.ArmTimer(s, timer)
@@ -137,7 +137,7 @@ func RecordWaits(s Store, of Address, taskID int32, a *Activity, epoch uint64, w
 
 // RecordCaller records to which release the attempts of a pending activity belong. It needs [history.EffectsLevel].
 func RecordCaller(s Store, of Address, taskID int32, a *Activity, release uint64) {
-	a.update(s, of, taskID, func() { a.setCaller(release) })
+	a.update(s, of, taskID, func() { a.setCaller(release, a.Home()) })
 }
 
 // RecordBegun records that the attempt has begun, so that it cannot begin too late any more.

@@ -138,7 +138,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	var start history.Body = started
 	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age, Unclear: child.Unclear}
 	if r.Entity == nil {
-		note.Caller = r.Writer
+		note.Caller, note.Home = r.Writer, r.Home
 	}
 	if fx.again != nil { // the child may exist
 		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()

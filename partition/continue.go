@@ -99,7 +99,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.FollowsUnclear = r.FollowsUnclear
 	next.Restarts, next.checks = r.Restarts, r.checksForNext()
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it
-		next.Caller = r.Caller
+		next.Caller, next.Home = r.Caller, r.Home
 	}
 	*r = *next
 	carryPlace(a, r, fx)

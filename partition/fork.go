@@ -25,8 +25,9 @@ type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
 	Dated    bool // it may write [Activity].Declared
-	// Release gets the fork if that repeats activities or children, because it has made their inputs. 0: none does.
+	// Release and Home say who has made the inputs of the original. A fork of edition 2 belongs to that release.
 	Release uint64
+	Home    string
 	size    historySize
 	past    *rewind.Past
 	started *history.ExecutionStarted
@@ -203,13 +204,12 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)
 	f.past.Fork(r.Episodes, r.Execution)
-	r.Writer = f.Release
+	if r.Edition >= 2 {
+		r.Writer, r.Home = f.Release, f.Home
+	}
 	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
-	}
-	if r.Activities+r.Children == 0 {
-		r.Writer = 0
 	}
 	setReady(s, a, r)
 	return fx, writeRecord(s, a, r)

@@ -158,6 +158,9 @@ type Record struct {
 	// stay when the run continues as new or is rewound, are not changed in place, and need format level 7.
 	Release       string
 	OtherReleases []string
+	// Home names the release of Go workers that has made the inputs of a run of edition 2: that of its last recorded
+	// turn, or else of its parent or original. It needs format level 7.
+	Home string
 	// Backlog is that of the last [history.Episode].
 	Backlog []history.Untaken
 	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. They need
@@ -188,7 +191,7 @@ func (r *Record) Encode() []byte {
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
-			r.Release != "", len(r.OtherReleases) > 0))
+			r.Release != "", len(r.OtherReleases) > 0, r.Home != ""))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -305,6 +308,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.EditionUnknown)
 	pack.Text(c, &r.Release)
 	pack.Texts(c, &r.OtherReleases)
+	pack.Text(c, &r.Home)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

@@ -7,7 +7,7 @@ import (
 )
 
 // A record names the releases of the user's code that have worked for its run, for people and for [history.Filter].
-// Routing does not use these names; see releases.go.
+// Of these names, routing uses only [Record].Home; see also releases.go.
 
 // maxOtherReleases bounds [Record].OtherReleases. The oldest one makes room.
 const maxOtherReleases = 16
@@ -67,4 +67,15 @@ func (r *Record) noteReleaseNames(t *Turn) error {
 		}
 	}
 	return nil
+}
+
+// noteHome sets [Record].Home.
+func (r *Record) noteHome(e *history.Episode) {
+	switch {
+	case e.Release == 0: // no code has run
+	case !e.OnGoWorker:
+		r.Home = ""
+	case r.Home != "" || r.Edition >= 2 || history.EditionIn(e.Decided) >= 2:
+		r.Home = e.ReleaseName
+	}
 }

@@ -158,8 +158,8 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	}
 	byHand := Advice{"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}
 	switch inGo, differs := a.onGoActivity(c); {
-	case codeOf(c) == reason.ActivityReleaseAway:
-		return append(a.onReason(reason.ActivityReleaseAway, c), byHand)
+	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease:
+		return append(a.onReason(codeOf(c), c), byHand)
 	case differs:
 		first = inGo
 	case c.OnWorker && codeOf(c) == reason.NoLabels:

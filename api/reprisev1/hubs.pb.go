@@ -789,7 +789,9 @@ type WithdrawReleaseRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Release string                 `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
 	// undo lets the release take work again.
-	Undo          bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	// move also lets other releases take its runs, with the inputs that it has made.
+	Move          bool `protobuf:"varint,3,opt,name=move,proto3" json:"move,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +836,13 @@ func (x *WithdrawReleaseRequest) GetRelease() string {
 func (x *WithdrawReleaseRequest) GetUndo() bool {
 	if x != nil {
 		return x.Undo
+	}
+	return false
+}
+
+func (x *WithdrawReleaseRequest) GetMove() bool {
+	if x != nil {
+		return x.Move
 	}
 	return false
 }
@@ -1121,10 +1130,11 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x03why\x18\x06 \x01(\tR\x03why\">\n" +
 	"\x10SetCanaryRequest\x12*\n" +
 	"\x06canary\x18\x01 \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\x13\n" +
-	"\x11SetCanaryResponse\"F\n" +
+	"\x11SetCanaryResponse\"Z\n" +
 	"\x16WithdrawReleaseRequest\x12\x18\n" +
 	"\arelease\x18\x01 \x01(\tR\arelease\x12\x12\n" +
-	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x19\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\x12\x12\n" +
+	"\x04move\x18\x03 \x01(\bR\x04move\"\x19\n" +
 	"\x17WithdrawReleaseResponse\"\x15\n" +
 	"\x13ListReleasesRequest\"\x91\x01\n" +
 	"\x14ListReleasesResponse\x12*\n" +

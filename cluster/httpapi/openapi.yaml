@@ -346,6 +346,13 @@ paths:
       x-role: operate
       parameters: *ofRelease
       responses: *signaled
+  /releases/{release}/move:
+    post:
+      operationId: moveRuns
+      summary: Withdraw a release, and let others take its runs
+      x-role: operate
+      parameters: *ofRelease
+      responses: *signaled
   /entities:
     get:
       operationId: listEntities

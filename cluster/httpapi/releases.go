@@ -14,3 +14,9 @@ func (h *Handler) withdraw(ctx context.Context, c *call) (answer, error) {
 	c.about.Change = fmt.Sprintf("undo=%t release=%q", undo, history.ReleaseName(release))
 	return accepted, h.node.WithdrawRelease(ctx, c.ref.Hub, release, undo)
 }
+
+// moveRuns withdraws a release, and lets others take its runs.
+func (h *Handler) moveRuns(ctx context.Context, c *call) (answer, error) {
+	c.about.Change = fmt.Sprintf("release=%q", history.ReleaseName(c.path["release"]))
+	return accepted, h.node.MoveRuns(ctx, c.ref.Hub, c.path["release"])
+}

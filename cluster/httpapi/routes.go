@@ -62,6 +62,7 @@ var routes = []route{
 
 	{"POST", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
 	{"DELETE", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
+	{"POST", "/releases/{release}/move", operator, (*Handler).moveRuns},
 }
 
 // belowBase returns what follows the base path in a path.

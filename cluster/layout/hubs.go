@@ -30,6 +30,8 @@ type Settings struct {
 	Canaries map[history.TaskHub]history.Canary `json:",omitempty"`
 	// Withdrawn has the releases whose Go workers get no work, the newest last. It needs [history.EditionLevel].
 	Withdrawn map[history.TaskHub][]string `json:",omitempty"`
+	// Moved has those of them whose runs other releases may take.
+	Moved map[history.TaskHub][]string `json:",omitempty"`
 }
 
 // Hub returns the settings of a task hub.
@@ -126,6 +128,7 @@ func (l *Layout) WithoutDeletedHub(name history.TaskHub) *Layout {
 	return l.with(func(next *Layout) {
 		next.Hubs, next.Canaries, next.Withdrawn = maps.Clone(l.Hubs), maps.Clone(l.Canaries), maps.Clone(l.Withdrawn)
 		delete(next.Withdrawn, name)
+		next.Moved = withReleases(l.Moved, name, nil)
 		delete(next.Hubs, name)
 		delete(next.Canaries, name)
 	})

@@ -87,6 +87,7 @@ type releaser interface {
 
 type withdrawer interface {
 	WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error
+	MoveRuns(ctx context.Context, hub history.TaskHub, release string) error
 }
 
 var (
@@ -129,8 +130,13 @@ func (s *hubService) WithdrawRelease(ctx context.Context, m *reprisev1.WithdrawR
 		return nil, status.Error(codes.Unimplemented, "this backend cannot withdraw a release")
 	}
 	hub, err := taskHub(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
+	case m.GetMove() && m.GetUndo():
+		return nil, status.Error(codes.InvalidArgument, "a withdrawal cannot have both move and undo")
+	case m.GetMove():
+		return &reprisev1.WithdrawReleaseResponse{}, w.MoveRuns(ctx, hub, m.GetRelease())
 	}
 	return &reprisev1.WithdrawReleaseResponse{}, w.WithdrawRelease(ctx, hub, m.GetRelease(), m.GetUndo())
 }

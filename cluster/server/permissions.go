@@ -292,7 +292,7 @@ func subjectOf(req, answer any) (about access.Subject) {
 		}
 		return access.Subject{Change: "end"}
 	case *reprisev1.WithdrawReleaseRequest:
-		return access.Subject{Change: fmt.Sprintf("undo=%t release=%q", m.GetUndo(), history.ReleaseName(m.GetRelease()))}
+		return access.Subject{Change: fmt.Sprintf("undo=%t move=%t release=%q", m.GetUndo(), m.GetMove(), history.ReleaseName(m.GetRelease()))}
 	case *reprisev1.RemoveNodeRequest:
 		return access.Subject{Node: m.GetName()}
 	case *reprisev1.RevokeNodeRequest:

@@ -49,6 +49,8 @@ type ActivityTask struct {
 	Orchestrator string `msgpack:"-"`
 	// Unread is set if the node or worker that last got the task could not decode its input.
 	Unread bool `msgpack:",omitempty"`
+	// Home is [history.TaskOptions].Home. It is only known on the leader's node.
+	Home string `msgpack:"-" json:"-"`
 }
 
 // ActivityResult is how an attempt ended. Failure is nil if it succeeded.

@@ -130,6 +130,8 @@ func GivesVersion(e history.Episode) bool {
 type Origin struct {
 	// Last is the release that has run its last episode, and Caller the one that has started it as a child. 0: none is known.
 	Last, Caller uint64
+	// Home names the release of Go workers to which a run of edition 2 belongs.
+	Home string
 	// Created is zero before the first episode of an instance that has continued as new.
 	Created time.Time
 	// Rewound says that it has begun, also if the rewind has left no episode.

@@ -35,6 +35,7 @@ const (
 	NoGoWorker      Code = "no-go-worker"
 	WorkersStopping Code = "workers-stopping"
 	Withdrawn       Code = "release-withdrawn"
+	KeptForRelease  Code = "kept-for-release"
 	OtherVersions   Code = "other-versions"
 	WorkersSilent   Code = "workers-silent"
 	WorkerCame      Code = "worker-came"
@@ -147,6 +148,11 @@ var table = []row{
 	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
 	{code: Withdrawn, within: Unbound, texts: []string{"only workers of the withdrawn release %s bind it"}, workers: true, person: true,
 		advice: []Advice{{`Start a worker of another release. Or, if this one is good, take it back with "reprise withdraw --undo"`, "workers"}}},
+	{code: KeptForRelease, within: Unbound, title: "%s waits for a canary or a withdrawn release", workers: true, person: true,
+		texts: []string{"*it belongs to release %s, which is withdrawn or away; another release may misread its inputs"}, advice: []Advice{
+			{`To finish it on {subject}, run workers of that release. If it is withdrawn, take it back with "reprise withdraw --undo"`, "workers"},
+			{Text: `Or, if its inputs mean the same to the other releases, give them all runs of {subject} with "reprise withdraw --move"`},
+		}},
 	{code: OtherVersions, within: Unbound, texts: []string{"the connected workers bind only other versions: %s"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker that binds {work}, such as one of the release that started the instance", "workers"}}},
 	{code: WorkersSilent, within: Unbound, texts: []string{"its workers do not answer"}, title: "%s waits for workers that do not answer", workers: true, person: true,

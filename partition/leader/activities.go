@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -116,10 +115,10 @@ func (ac *activities) callerIn(in *loadedInstance, e *history.Episode) uint64 {
 	return 0
 }
 
-// callerOf returns the release to which an attempt belongs; 0: its input decides. A call has none of its own if a rewind,
-// a guard or a fork has made it, or if there was only one release. During a canary, it then goes where its run is.
+// callerOf returns the release to which a new activity belongs; 0: its input decides. A call has none of its own if a
+// rewind, a guard or a fork has made it. It then goes where its run is.
 func (ac *activities) callerOf(a *attempt) uint64 {
-	if in := a.instance; a.row.Caller() == 0 && in.record.Writer != 0 && ac.cfg.Hub(in.ref.Hub).Canary.IsSet() {
+	if in := a.instance; a.row.Caller() == 0 && in.record.Writer != 0 && ac.cfg.NeedsCaller != nil && ac.cfg.NeedsCaller(in.ref.Hub, a.row.Name) {
 		return in.record.Writer
 	}
 	return a.row.Caller()
@@ -257,13 +256,13 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Options: scheduled.Options,
 
 		Orchestrator: a.instance.record.Name,
+		Home:         a.row.Home(),
 
 		Progress: scheduled.Progress,
 		Unread:   strings.HasPrefix(a.row.LastFailure, history.FailureNoKey), // it begins with the type
 	}
-	if caller := ac.callerOf(a); caller != 0 {
-		task.Options = new(*cmp.Or(a.row.Options, &history.TaskOptions{}))
-		task.Options.Caller = caller
+	if a.row.Caller() != 0 {
+		task.Options = a.row.Options
 	}
 	if a.row.Progress {
 		if task.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {

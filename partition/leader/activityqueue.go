@@ -45,10 +45,11 @@ type queueKey struct {
 	hub                   history.TaskHub
 	limiter, limiterKey   string
 	caller                uint64
+	home                  string
 }
 
 func queueKeyOf(hub history.TaskHub, row *partition.Activity) queueKey {
-	key := queueKey{name: row.Name, version: row.Version, hub: hub, caller: row.Caller()}
+	key := queueKey{name: row.Name, version: row.Version, hub: hub, caller: row.Caller(), home: row.Home()}
 	if row.Options != nil && len(row.Options.Nodes) > 0 {
 		key.labels = history.DescribeLabels(row.Options.Nodes)
 	}
@@ -62,7 +63,8 @@ func queueKeyOf(hub history.TaskHub, row *partition.Activity) queueKey {
 func (k queueKey) compare(other queueKey) int {
 	return cmp.Or(cmp.Compare(k.name, other.name), cmp.Compare(k.version, other.version),
 		cmp.Compare(k.labels, other.labels), cmp.Compare(k.hub, other.hub),
-		cmp.Compare(k.limiter, other.limiter), cmp.Compare(k.limiterKey, other.limiterKey), cmp.Compare(k.caller, other.caller))
+		cmp.Compare(k.limiter, other.limiter), cmp.Compare(k.limiterKey, other.limiterKey), cmp.Compare(k.caller, other.caller),
+		cmp.Compare(k.home, other.home))
 }
 
 // empty reports whether the queue is known to have no attempt.

@@ -114,6 +114,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	}
 	dl.instances.create(in, started)
 	in.record.FollowsUnclear = note.Unclear != ""
+	in.record.Home = note.Home
 	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, nil
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)

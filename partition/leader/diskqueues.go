@@ -39,7 +39,7 @@ const (
 type queueID [16]byte
 
 func (k queueKey) id() queueID {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q%q%q%q%q%.0d", k.name, k.version, k.labels, k.hub, k.limiter, k.limiterKey, k.caller))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s%q%q%q%q%q%q%.0d", k.home, k.name, k.version, k.labels, k.hub, k.limiter, k.limiterKey, k.caller))
 	return queueID(sum[:])
 }
 

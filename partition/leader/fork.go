@@ -20,9 +20,10 @@ type ForkRequest struct {
 	Payloads []partition.PayloadRow `msgpack:",omitempty"`
 	// Refusal is the answer if a limit of the task hub refuses the fork.
 	Refusal *LimitError `msgpack:",omitempty"`
-	// QueueAge and Writer are those of the other instance.
+	// QueueAge, Writer and Home are those of the other instance.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
+	Home     string           `msgpack:",omitempty"`
 	// Scheduled is nil unless the fork belongs to a schedule.
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
 
@@ -68,9 +69,7 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 		p.Age = r.QueueAge
 	}
 	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)
-	if ep.cfg.Hub(in.ref.Hub).Canary.IsSet() {
-		r.fork.Release = r.Writer
-	}
+	r.fork.Release, r.fork.Home = r.Writer, r.Home
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err

@@ -29,9 +29,10 @@ type HistoryPage struct {
 	NextEpisode int64 // where the next page begins; 0: this is the last one
 	// Stored has the same episodes in stored form, if the request has asked for that.
 	Stored []partition.StoredEpisode
-	// QueueAge and Writer are those of the run's record, for a fork.
+	// QueueAge, Writer and Home are those of the run's record, for a fork.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
+	Home     string           `msgpack:",omitempty"`
 }
 
 // historyPageBytes is the size at which a page of history ends.
@@ -61,7 +62,7 @@ func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, 
 		if rec = rec.Of(req.Execution); rec == nil {
 			return ErrNotFound
 		}
-		if page.Execution, page.Writer = rec.Execution, rec.Writer; rec.Place != nil {
+		if page.Execution, page.Writer, page.Home = rec.Execution, rec.Writer, rec.Home; rec.Place != nil {
 			page.QueueAge = rec.QueueAge()
 		}
 		size, from := 0, max(req.FromEpisode, 0)

@@ -75,8 +75,8 @@ func (ac *activities) queueOf(hub history.TaskHub, row *partition.Activity) *act
 		w.dropUnused()
 	}
 	q := &activityQueue{key: key, work: activityWork(hub, row), index: -1}
-	if key.labels != "" || key.caller != 0 {
-		q.options = &history.TaskOptions{Nodes: row.Options.Nodes, Caller: key.caller}
+	if key.labels != "" || key.caller != 0 || key.home != "" {
+		q.options = &history.TaskOptions{Nodes: row.Options.Nodes, Caller: key.caller, Home: key.home}
 	}
 	w.byKey[key] = q
 	if w.someAsleep = w.someAsleep && w.disk.attempts > 0; w.someAsleep {

@@ -50,7 +50,7 @@ func (l *Leader) Workload(ctx context.Context) (map[history.Work]Workload, error
 		w := Workload{Waiting: q.n, Waited: r.now.Sub(q.since)}
 		key := queueKey{name: q.work.Name, version: q.work.Version, hub: q.work.Hub}
 		if q.options != nil {
-			key.labels, key.caller = history.DescribeLabels(q.options.Nodes), q.options.Caller
+			key.labels, key.caller, key.home = history.DescribeLabels(q.options.Nodes), q.options.Caller, q.options.Home
 		}
 		// Whenever a limit lets an attempt pass, there is no obstacle for a moment.
 		err := rd.cfg.Dispatcher.Obstacle(q.work, q.options)

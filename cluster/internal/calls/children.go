@@ -21,7 +21,7 @@ func (r *Router) Binding(work history.Work, release uint64) (input string, until
 		if c.gone.IsZero() { // it stops, or is in preflight
 			end = time.Now().Add(awaited)
 		}
-		if !c.final && end.After(until) {
+		if !c.final && !c.moved && end.After(until) {
 			until = end
 		}
 	}

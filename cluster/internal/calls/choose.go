@@ -14,6 +14,7 @@ type call struct {
 	canary  history.Canary
 	caller  *code   // nil: it is not known
 	sent    *binder // the caller's own binding; nil: it has none
+	home    string  // the only release that may get it; empty: any may
 	sample
 	// early is set if the node has just started, so the code for this call may not have connected yet.
 	early bool
@@ -80,7 +81,7 @@ func (c *call) compare(sent fields.Value) {
 			c.fits[i], _ = b.read().Takes(sent)
 		default:
 			for _, other := range c.binders {
-				if other.isExpected(c.canary) || other.mayRestart() {
+				if other.isExpected(c.canary) || other.mayRestart() && !other.withdrawn {
 					fit, _ := b.read().Takes(other.read())
 					c.fits[i] = max(c.fits[i], min(fit, fields.Drops))
 				}
@@ -123,7 +124,7 @@ func (c *call) rankOf(i int) rank {
 // withoutCanary takes a canary that has no share out of a choice, unless the call is its own. It is presumed to be bad,
 // so the runs of other releases wait for as long as those are gone.
 func (c *call) withoutCanary(ch choice) choice {
-	if !c.canary.IsSet() || c.canary.Percent > 0 || c.caller != nil && c.caller.Release == c.canary.Release {
+	if !c.canary.IsSet() || c.canary.Percent > 0 || c.home != "" || c.caller != nil && c.caller.Release == c.canary.Release {
 		return ch
 	}
 	for _, b := range c.binders {
@@ -189,7 +190,7 @@ func (c *call) choose() (ch choice) {
 	}
 	stopped, kept := foreign, false // the best rank that may restart; whether the input is safe without it
 	for i, b := range c.binders {
-		if ranks[i] = c.rankOf(i); !b.hasLabels(c.options) {
+		if ranks[i] = c.rankOf(i); !c.admits(b) {
 			continue
 		}
 		if b.isExpected(c.canary) {
@@ -201,10 +202,10 @@ func (c *call) choose() (ch choice) {
 	if !kept {
 		best = min(best, stopped)
 	}
-	ch.all = best != own || !c.canary.IsSet() // another node may have a worker of which this one has not heard yet
+	ch.all = c.home == "" && (best != own || !c.canary.IsSet()) // another node may have a worker of which this one has not heard yet
 	for i, b := range c.binders {
 		ch.fenced = ch.fenced || !b.left.IsZero() && b.Node == "" && (ranks[i] >= drops || c.mayDiffer(b)) && ranks[i] > best
-		if !b.left.IsZero() || !b.hasLabels(c.options) || slices.Contains(ch.codes(), b.Code) {
+		if !b.left.IsZero() || !c.admits(b) || slices.Contains(ch.codes(), b.Code) {
 			continue
 		}
 		switch r := ranks[i]; {

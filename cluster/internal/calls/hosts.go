@@ -52,8 +52,8 @@ type code struct {
 	final bool
 	// retired is set if it is not awaited any more, and its service is not down. Then it only says what its calls have sent.
 	retired bool
-	// withdrawn is set if only calls wait for it whose input is not safe without it.
-	withdrawn bool
+	// withdrawn is set if only calls wait for it whose input is not safe without it. If moved is set, none does.
+	withdrawn, moved bool
 }
 
 func (h *Host) key() codeKey { return codeKey{h.Hub, h.Node, h.Code, history.DescribeLabels(h.Labels)} }
@@ -80,7 +80,7 @@ func (c *code) isExpected(canary history.Canary) bool {
 
 // mayRestart reports whether code takes no work, but is worth a wait if the input is not safe without it.
 func (c *code) mayRestart() bool {
-	return !c.left.IsZero() && !c.final && (c.gone.IsZero() || time.Since(c.gone) < awaited)
+	return !c.left.IsZero() && !c.final && !c.moved && (c.gone.IsZero() || time.Since(c.gone) < awaited)
 }
 
 // isKin reports whether two releases are of the same service.
@@ -153,13 +153,14 @@ func (r *Router) Changed() {
 	}
 	for _, c := range codes {
 		c.withdrawn = !c.left.IsZero() && r.cfg.Withdrawn != nil && r.cfg.Withdrawn(c.Hub, c.Release)
+		c.moved = c.withdrawn && !r.cfg.KeepsRuns(c.Hub, c.Release)
 	}
 	x := newIndex(codes)
 	r.index.Store(x)
 	r.planChange(codes)
 	r.indexing.Unlock()
 	r.saveSoon()
-	if before.several || x.several {
+	if before.several || x.several || r.hasKept.Load() {
 		r.cfg.Wake()
 	}
 }

@@ -30,6 +30,8 @@ type Config struct {
 	Canary  func(history.TaskHub) history.Canary
 	// Withdrawn reports whether the workers of a release get no work. It may be nil.
 	Withdrawn func(hub history.TaskHub, release string) bool
+	// KeepsRuns reports whether the work of a release must wait for it; see kept.go.
+	KeepsRuns func(hub history.TaskHub, release string) bool
 	// InSDK reports whether a worker of another SDK asks for some work.
 	InSDK func(history.Work) bool
 	// Wake tells the leaders that attempts may have room now.
@@ -60,6 +62,8 @@ type Router struct {
 	unseen    code
 	planWakes sync.Once // for the calls that wait for unseen
 
+	hasKept atomic.Bool // a call may wait for its home, without the dispatcher knowing
+
 	drops       dropLog
 	childChecks allowance
 	unsaved     chan struct{} // capacity 1
@@ -82,14 +86,18 @@ func (r *Router) NeedsCaller(hub history.TaskHub, name string) bool {
 }
 
 // callOf returns false if there is nothing to choose.
-func (r *Router) callOf(work history.Work, options *history.TaskOptions) (c call, choose bool) {
+func (r *Router) callOf(work history.Work, options *history.TaskOptions, home string) (c call, choose bool) {
 	x := r.index.Load()
 	if c.activity = x.find(r.cfg.BoundAs(work)); c.activity == nil {
 		return c, false
 	}
 	c.canary = r.cfg.Canary(work.Hub)
 	barsCanary := c.canary.IsSet() && c.canary.Percent == 0
-	if !c.several && !barsCanary && (options == nil || options.Caller == 0) || !r.cfg.Enabled() {
+	if r.IsKept(work, options, home) {
+		c.home = home
+		r.hasKept.Store(true)
+	}
+	if !c.several && c.home == "" && !barsCanary && (options == nil || options.Caller == 0) || !r.cfg.Enabled() {
 		return c, false
 	}
 	c.options = cmp.Or(options, &history.TaskOptions{})
@@ -103,7 +111,7 @@ func (r *Router) callOf(work history.Work, options *history.TaskOptions) (c call
 	if c.mixed && c.knowsType() {
 		c.compare(c.sent.read())
 	}
-	return c, c.several || c.early || barsCanary || c.canary.IsSet() && c.sent != nil
+	return c, c.several || c.home != "" || c.early || barsCanary || c.canary.IsSet() && c.sent != nil
 }
 
 func (r *Router) wakeAfterStart() {
@@ -114,7 +122,7 @@ func (r *Router) wakeAfterStart() {
 
 // Dispatch implements [leader.Dispatcher].
 func (r *Router) Dispatch(task leader.ActivityTask) bool {
-	c, choose := r.callOf(task.Work(), task.Options)
+	c, choose := r.callOf(task.Work(), task.Options, task.Home)
 	if !choose {
 		taken := r.Dispatcher.Dispatch(task)
 		if taken && c.activity != nil && !c.mixed {
@@ -188,7 +196,7 @@ func (c *call) guess() choice {
 
 // HasRoom implements [leader.Dispatcher]. A guess never denies room to a single attempt: only that can correct it.
 func (r *Router) HasRoom(work history.Work, options *history.TaskOptions, attempts int) bool {
-	c, choose := r.callOf(work, options)
+	c, choose := r.callOf(work, options, homeIn(options))
 	switch {
 	case !choose:
 		return r.Dispatcher.HasRoom(work, options, attempts)
@@ -214,7 +222,7 @@ func (r *Router) hasRoomIn(ch choice, work history.Work, options *history.TaskOp
 // Obstacle implements [leader.Dispatcher].
 func (r *Router) Obstacle(work history.Work, options *history.TaskOptions) error {
 	ch := choice{all: true}
-	c, choose := r.callOf(work, options)
+	c, choose := r.callOf(work, options, homeIn(options))
 	if choose {
 		ch, options = c.guess(), c.options
 	}
@@ -237,24 +245,39 @@ func (r *Router) Obstacle(work history.Work, options *history.TaskOptions) error
 	case slices.ContainsFunc(slices.Collect(maps.Keys(options.Nodes)), isOwnLabel): // a suspect asks about one node
 		return leader.ErrNoNode
 	case ch.barred != "":
-		why := reason.OnlyCanary.With(ch.barred)
-		return why.Mark(fmt.Errorf("%w: %s", leader.ErrNoNode, why.Text()))
+		return noNode(reason.OnlyCanary.With(ch.barred))
+	case c.home != "":
+		return noNode(reason.KeptForRelease.With(c.home))
 	}
 	return c.whyAwaited()
 }
 
+func noNode(why reason.Reason) error {
+	return why.Mark(fmt.Errorf("%w: %s", leader.ErrNoNode, why.Text()))
+}
+
 // whyAwaited names the releases that have left, and suit a call best. A node that has just started may know none.
 func (c *call) whyAwaited() error {
-	best, releases := canary, []string(nil)
+	best, releases, withdrawn := canary, []string(nil), ""
 	for i, b := range c.binders {
 		r := c.rankOf(i)
 		if b.left.IsZero() || b.Release == "" || !b.hasLabels(c.options) || r > best {
 			continue
 		}
 		if r < best {
-			best, releases = r, nil
+			best, releases, withdrawn = r, nil, ""
 		}
-		releases = append(releases, b.Release)
+		if b.withdrawn {
+			withdrawn = b.Release
+		} else {
+			releases = append(releases, b.Release)
+		}
+	}
+	if len(releases) == 0 && withdrawn != "" {
+		if slices.ContainsFunc(c.binders, func(b binder) bool { return b.left.IsZero() }) {
+			return noNode(reason.KeptForRelease.With(withdrawn))
+		}
+		return noNode(reason.Withdrawn.With(withdrawn))
 	}
 	if slices.Sort(releases); len(releases) == 0 {
 		return reason.ActivityReleaseAway.With().Mark(errAwaited)

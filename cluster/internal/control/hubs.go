@@ -72,11 +72,12 @@ type withdrawRequest struct {
 	Hub     history.TaskHub
 	Release string
 	Undo    bool
+	Move    bool
 }
 
 // AskToWithdraw asks the leader of the system group for [layout.Layout.WithWithdrawn].
-func (c *Control) AskToWithdraw(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, release string, undo bool) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodWithdraw, route.MustJSON(withdrawRequest{cluster, hub, release, undo}))
+func (c *Control) AskToWithdraw(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, release string, undo, move bool) error {
+	_, err := route.Ask(ctx, c.cfg.RPC, to, methodWithdraw, route.MustJSON(withdrawRequest{cluster, hub, release, undo, move}))
 	return err
 }
 
@@ -86,7 +87,7 @@ func (s *System) handleWithdraw(ctx context.Context, _ peer.NodeID, body []byte)
 		return nil, fmt.Errorf("decode the withdrawal of a release: %w", err)
 	}
 	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) {
-		return l.WithWithdrawn(req.Hub, req.Release, !req.Undo)
+		return l.WithWithdrawn(req.Hub, req.Release, !req.Undo, req.Move)
 	})
 }
 

@@ -4,6 +4,7 @@ package nodetest
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -18,8 +19,8 @@ import (
 )
 
 // taxing starts a release that charges 1200 once the bank is up. In v1 the activity adds the tax, in v2 the orchestrator.
-func (s *shop) taxing(name string, bankIsUp *atomic.Bool) {
-	r := reprise.NewRegistry()
+func (s *shop) taxing(name string, edition int, bankIsUp *atomic.Bool) *testGoWorker {
+	r := reprise.NewRegistry(reprise.Edition(edition))
 	net, percent := 1000, 120
 	if name == "v2" {
 		net, percent = 1200, 100
@@ -28,6 +29,8 @@ func (s *shop) taxing(name string, bankIsUp *atomic.Bool) {
 		switch mode {
 		case "retries":
 			return saleStep.Call(o, net, reprise.RetryForever(time.Second))
+		case "local":
+			return saleStep.Call(o, net, reprise.RetryForever(time.Second), reprise.Local())
 		case "child":
 			return saleChild.Call(o, net)
 		}
@@ -40,8 +43,22 @@ func (s *shop) taxing(name string, bankIsUp *atomic.Bool) {
 		}
 		return fmt.Sprint(amount * percent / 100), nil
 	})
-	s.goWorker(name, "n1", r, func(c *goworker.Config) { c.Program = name })
-	settleWork()
+	defer settleWork()
+	return s.goWorker(name, "n1", r, func(c *goworker.Config) { c.Program = name })
+}
+
+// forkAfterFirstTurn forks a run through a node, at its first call.
+func (s *shop) forkAfterFirstTurn(ref leader.InstanceRef, via string, edition int) leader.InstanceRef {
+	s.t.Helper()
+	fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
+	req := cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
+	if edition == 2 {
+		req.Event++ // the record of the edition
+	}
+	if _, err := s.nodes[via].Fork(s.within(time.Minute), req); err != nil {
+		s.t.Fatal(err)
+	}
+	return fork
 }
 
 func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
@@ -54,11 +71,11 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		s.taxing("v2", &bankIsUp)
+		s.taxing("v2", 2, &bankIsUp)
 		all := s.sales("before the canary", "retries", 3)
 		settleWork()
 		s.canary("v2", 100, false)
-		s.taxing("v1", &bankIsUp)
+		s.taxing("v1", 2, &bankIsUp)
 		all = append(all, s.sales("retried", "retries", 3)...)
 		both := func(way string) []leader.InstanceRef {
 			return append(s.sales(way, "", 1), s.sales(way+" parent", "child", 1)...)
@@ -79,11 +96,8 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 		for i, ref := range forked {
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: rewound[i]}))
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: guarded[i], Guard: &history.Guard{}}))
-			for name, via := range s.nodes { // only one of them leads the original
-				fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(name)}
-				_, err := via.Fork(s.within(time.Minute), cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", len(all)))})
-				check(err)
-				all = append(all, fork)
+			for via := range s.nodes { // only one of them leads the original
+				all = append(all, s.forkAfterFirstTurn(ref, via, 2))
 			}
 			all = append(all, rewound[i], guarded[i])
 		}

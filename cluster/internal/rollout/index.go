@@ -42,6 +42,7 @@ type Index struct {
 	left      map[name][]Host     // within crashPause, or a little more
 	programs  map[hubRelease]Host // those of present and left
 	withdrawn map[history.TaskHub][]string
+	moved     map[history.TaskHub][]string
 
 	// For [Index.Route]:
 	opened   time.Time

@@ -56,6 +56,9 @@ type IndexConfig struct {
 	Nodes func(history.Work) []Host
 	// IsNode reports whether some node has a release. It may be nil.
 	IsNode func(release uint64) bool
+	// IsKept reports whether only its home may get a run. WithdrawnAs, which may be nil, names a release if it is withdrawn.
+	IsKept      func(work history.Work, options *history.TaskOptions, home string) bool
+	WithdrawnAs func(hub history.TaskHub, release uint64) string
 	// Binding returns the input type of an orchestrator in a release, also if that takes no work. Until the returned
 	// time, it may do so again. It may be nil.
 	Binding func(work history.Work, release uint64) (input string, until time.Time, binds bool)

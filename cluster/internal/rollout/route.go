@@ -77,10 +77,11 @@ func (x *Index) SetCanaries(all map[history.TaskHub]history.Canary) {
 }
 
 // SetWithdrawn is called with the withdrawn releases of each new layout. It reports whether they have changed.
-func (x *Index) SetWithdrawn(all map[history.TaskHub][]string) (changed bool) {
+func (x *Index) SetWithdrawn(all, moved map[history.TaskHub][]string) (changed bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	changed, x.withdrawn = !maps.EqualFunc(x.withdrawn, all, slices.Equal), all
+	changed = !maps.EqualFunc(x.withdrawn, all, slices.Equal) || !maps.EqualFunc(x.moved, moved, slices.Equal)
+	x.withdrawn, x.moved = all, moved
 	return changed
 }
 
@@ -102,6 +103,9 @@ func draws(c history.Canary, id history.InstanceID) bool {
 
 // Route returns the releases for the next step of a run; nil: any that binds it.
 func (x *Index) Route(r Run) *Route {
+	if home := x.routeHome(r); home != nil {
+		return home
+	}
 	var ofChild *Route
 	if r.Caller != 0 && (r.Caller != x.cfg.Self.ID || InputOf(x.cfg.Self.Inputs, r.Work) == "") {
 		ofChild = x.routeOfChild(r)
@@ -110,6 +114,31 @@ func (x *Index) Route(r Run) *Route {
 		return x.routeWithCanary(r, c)
 	}
 	return ofChild
+}
+
+// routeHome keeps a run of edition 2 with a canary or a withdrawn release. A rewound run prefers its release in any case,
+// because its calls go where its next turn runs. Nil: the other rules decide.
+func (x *Index) routeHome(r Run) *Route {
+	if r.Home == "" {
+		return nil
+	}
+	kept := x.cfg.IsKept(r.Work, nil, r.Home)
+	if !kept && (!r.Rewound || x.canaryOf(r.Work.Hub).IsSet()) {
+		return nil
+	}
+	present, _ := x.hostsFor(r.Work, 0)
+	switch own, others := split(present, func(h Host) bool { return h.program == r.Home }); {
+	case len(own) == 0 && kept:
+		return waitBecause(reason.KeptForRelease.With(r.Home))
+	case len(own) == 0:
+		return nil
+	case !kept && r.Caller == 0:
+		return &Route{First: ids(own), Second: ids(others)}
+	case kept && r.Begun:
+		return &Route{First: ids(own)}
+	default: // a child: its home may lack its version, and the others may drop a field
+		return &Route{First: ids(own), Last: ids(others)}
+	}
 }
 
 // routeOfChild keeps a child from the releases that may drop a field of its input.
@@ -145,6 +174,11 @@ func (x *Index) routeOfChild(r Run) *Route {
 		return &Route{First: ids(keeping), Last: ids(dropping)}
 	case len(here) == 0 && sent != "" && time.Now().Before(until):
 		x.recheck.ringBy(until)
+		if x.cfg.WithdrawnAs != nil {
+			if name := x.cfg.WithdrawnAs(r.Work.Hub, home); name != "" {
+				return waitBecause(reason.KeptForRelease.With(name))
+			}
+		}
 		return waitBecause(reason.ReleaseAway.With())
 	case len(here) == 0:
 		return nil

@@ -173,10 +173,11 @@ type historyPage struct {
 	Stored      []partition.StoredEpisode `msgpack:",omitempty"`
 	QueueAge    history.QueueAge          `msgpack:",omitempty"`
 	Writer      uint64                    `msgpack:",omitempty"`
+	Home        string                    `msgpack:",omitempty"`
 }
 
 func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {
-	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge, p.Writer})
+	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge, p.Writer, p.Home})
 }
 
 func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
@@ -188,5 +189,5 @@ func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
 	if err != nil {
 		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}
-	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge, Writer: sent.Writer}, nil
+	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge, Writer: sent.Writer, Home: sent.Home}, nil
 }

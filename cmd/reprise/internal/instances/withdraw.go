@@ -14,27 +14,37 @@ import (
 // WithdrawCommand returns "reprise withdraw".
 func WithdrawCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var undo bool
+	var undo, move bool
 	cmd := &cobra.Command{
 		Use:   "withdraw RELEASE",
 		Short: "Take all work from a bad release of the Go workers",
 		Long: `Take all work from a release of the Go workers, also from those that connect later.
-Running attempts may finish. Its open runs move to other releases that fit them.
-If it is the canary, it loses its share, and you can end or replace it at once.`,
-		Example: "  reprise withdraw v2\n  reprise withdraw v2 --undo",
+Running attempts may finish.
+If it is the canary, it loses its share, and you can end or replace it at once.
+
+Its runs of edition 2 wait, also after a rewind, until you use --move or --undo.
+Runs of earlier editions move at once. A call that moves keeps its input, so that
+must mean the same to the other releases.`,
+		Example: "  reprise withdraw v2\n  reprise withdraw v2 --move\n  reprise withdraw v2 --undo",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || history.ReleaseName(args[0]) == "" {
 				return cli.Usage(`want the name of one release; "reprise releases" shows them`)
+			}
+			if undo && move {
+				return cli.Usage("use either --move or --undo")
 			}
 			return nil
 		},
 	}
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&undo, "undo", false, "let the release take work again")
+	cmd.Flags().BoolVar(&move, "move", false, "also let other releases take all its runs")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work"
+		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work, and its runs of edition 2 wait"
 		if undo {
 			change, state = c.ReadmitRelease, "is not withdrawn"
+		} else if move {
+			change, state = c.MoveRuns, "is withdrawn, and other releases take its runs"
 		}
 		if err := change(ctx, release); err != nil {
 			return err

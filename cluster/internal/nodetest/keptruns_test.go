@@ -1,0 +1,145 @@
+//go:build long
+
+package nodetest
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
+	for _, way := range []string{"undo", "move", "end"} {
+		t.Run(way, func(t *testing.T) {
+			withShop(t, func(t *testing.T, s *shop) {
+				var bankIsUp atomic.Bool
+				s.taxing("v1", 2, &bankIsUp)
+				s.canary("v2", 100, false)
+				bad := s.taxing("v2", 2, &bankIsUp)
+				all := slices.Concat(s.sales("failed", "", 1), s.sales("parent", "child", 1), s.sales("retries", "retries", 1), s.sales("local", "local", 1))
+				time.Sleep(5 * time.Second) // some retries
+				if way != "end" {
+					s.withdraw("v2", false)
+					s.canary("", 0, false)
+				}
+				bad.stop()
+				bankIsUp.Store(true)
+				for _, ref := range all[:2] {
+					all = append(all, s.forkAfterFirstTurn(ref, "n2", 2))
+				}
+				if n, err := s.rewindRelease("v2"); err != nil || n < 2 {
+					t.Fatalf("the job has rewound %d runs: %v", n, err)
+				}
+				s.crash("n2")
+				s.start("n2", 3)
+				s.ready()
+				time.Sleep(70 * time.Second) // the release is gone
+				for _, ref := range all {
+					s.whySays(ref, "belongs to release v2", "--move", "--undo")
+				}
+				s.nowSays("belongs to release v2")
+				s.wantOutcome("1200", s.sales("new", "child", 1)...)
+
+				want := "1440" // as the operator has asked
+				switch way {
+				case "undo":
+					s.canary("v2", 0, false)
+					s.withdraw("v2", true)
+					s.taxing("v2", 2, &bankIsUp)
+					want = "1200"
+				case "move":
+					if err := s.liveNode().MoveRuns(s.within(time.Minute), "default", "v2"); err != nil {
+						t.Fatal(err)
+					}
+				case "end":
+					s.canary("", 0, false)
+				}
+				s.allComplete(10*time.Second, all[2:]...)
+				s.wantOutcome(want, all...)
+			})
+		})
+	}
+}
+
+func TestARewoundCallPrefersItsReleaseAfterTheCanary(t *testing.T) {
+	for _, edition := range []int{1, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
+			withShop(t, func(t *testing.T, s *shop) {
+				var bankIsUp atomic.Bool
+				s.taxing("v1", edition, &bankIsUp)
+				s.canary("v2", 50, false)
+				s.taxing("v2", edition, &bankIsUp)
+				all := s.sales("sale", "", 12)
+				settleWork()
+				s.canary("", 0, false)
+				bankIsUp.Store(true)
+				for _, ref := range all {
+					if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				s.wantOutcome("1200", all...)
+			})
+		})
+	}
+}
+
+func TestAForkOfAnEarlierEditionLeavesTheCanary(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var works, broken atomic.Bool
+		works.Store(true)
+		s.taxing("v1", 1, &works)
+		s.canary("v3", 100, false)
+		s.taxing("v3", 1, &broken)
+		failed := s.sales("sale", "", 1)[0]
+		settleWork()
+		s.canary("v3", 0, false)
+		s.wantOutcome("1200", s.forkAfterFirstTurn(failed, "n1", 1))
+	})
+}
+
+func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var bankIsUp atomic.Bool
+		s.taxing("v1", 2, &bankIsUp)
+		s.canary("v2", 100, false)
+		s.taxing("v2", 2, &bankIsUp)
+		ref := s.sales("sale", "local", 1)[0]
+		time.Sleep(5 * time.Second) // some retries
+		s.canary("v2", 0, false)
+		bankIsUp.Store(true)
+		fork := leader.InstanceRef{Hub: ref.Hub, ID: "fork"}
+		req := cluster.ForkRequest{Instance: ref, Event: 9, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", 1))}
+		if _, err := s.liveNode().Fork(s.within(time.Minute), req); err != nil {
+			t.Fatal(err)
+		}
+		s.wantOutcome("1200", fork)
+	})
+}
+
+func TestALaterTurnDoesNotTakeACallToTheCanary(t *testing.T) {
+	for _, edition := range []int{1, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
+			withShop(t, func(t *testing.T, s *shop) {
+				var bankIsUp atomic.Bool
+				old := s.taxing("v1", edition, &bankIsUp)
+				all := s.sales("sale", "retries", 2)
+				settleWork()
+				old.stop()
+				s.taxing("v2", edition, &bankIsUp)
+				s.pay(all...)
+				settleWork()
+				s.taxing("v1", edition, &bankIsUp)
+				s.canary("v2", 10, false)
+				bankIsUp.Store(true)
+				s.wantOutcome("1200", all...)
+			})
+		})
+	}
+}
