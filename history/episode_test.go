@@ -36,7 +36,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 	}
 	v := reflect.ValueOf(whole)
 	for i := range v.NumField() {
-		if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "Release" && name != "OnGoWorker" { // these are not sent
+		if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "Release" && name != "ReleaseName" && name != "OnGoWorker" { // these are not sent
 			t.Errorf("the test leaves %s out", v.Type().Field(i).Name)
 		}
 	}
