@@ -53,7 +53,7 @@ func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code
 		registry:      registry,
 	}
 	c.reasons.Store(&map[string]string{})
-	c.shapes, c.inputs = registry.EntityShapes(), executor.Inputs(registry)
+	c.shapes, c.inputs = registry.EntityShapes(), registry.Inputs()
 	c.entityCode = local.CodeID(programOf(cfg), xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
 	return c
 }
@@ -254,6 +254,7 @@ func (n *Node) newCalls() *calls.Router {
 		Enabled: func() bool { return n.layouts.AtLevel(history.EffectsLevel) },
 		InSDK:   func(work history.Work) bool { return n.directory.WantedBySDK(work) },
 		Canary:  func(hub history.TaskHub) history.Canary { return n.layouts.Hub(hub).Canary },
+		Forgot:  n.bindingsChanged,
 		Wake: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.CapacityFreed()

@@ -58,7 +58,7 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 		drops = append(drops, info.Drops...)
 	}
 	o.Troubles = append(o.Troubles, calls.Troubles(hub, drops)...)
-	o.Troubles = append(o.Troubles, rollout.Troubles(n.layouts.Hub(hub).Canary)...)
+	o.Troubles = append(o.Troubles, rollout.Troubles(n.layouts.Hub(hub).Canary, n.connectedReleases(hub))...)
 	partition.SortTroubles(o.Troubles)
 	return o, err
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -30,6 +31,9 @@ func (n *Node) withdraw(ctx context.Context, hub history.TaskHub, release string
 	}
 	if err := n.layouts.NeedsLevel(history.EditionLevel, "the withdrawal of a release"); err != nil {
 		return err
+	}
+	if meant := fleet.Meant(history.ReleaseName(release), n.connectedReleases(hub)); meant != "" && !undo {
+		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", leader.ErrInvalid, release, meant)
 	}
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
 		return n.control.AskToWithdraw(ctx, to, cluster, hub, history.ReleaseName(release), undo, move)

@@ -66,8 +66,8 @@ func (h *Handle) checkAgain(u *Update) bool {
 	switch q := x.updateQueue(u.Name); {
 	case x.nextIsPatch(marker):
 		refusal = &history.Failure{} // replay does not compare it
-	case !x.replay.active && u.waited:
-		refusal = x.runChecks(q, u.UpdateRequested)
+	case !x.replay.active && u.waited && q.check != nil: // no screen: a recorded refusal uses up the message ID
+		refusal = x.checkUpdate(q.check, u.UpdateRequested)
 	}
 	if refusal != nil {
 		h.decide(&history.PatchApplied{Patch: marker})

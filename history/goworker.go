@@ -43,8 +43,6 @@ type Inputs struct {
 	Orchestrators map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Messages has the fields of the events and updates that the process declares. Release 0.5 sends none.
 	Messages map[string]string `msgpack:",omitempty" json:",omitempty"`
-	// Executable is a hash of the file with those declarations. Several releases may share one, as in a test.
-	Executable string `msgpack:",omitempty" json:",omitempty"`
 	// Checked is set if the code refuses an input of which it would drop a field.
 	Checked bool `msgpack:",omitempty" json:",omitempty"`
 }

@@ -2,21 +2,18 @@ package history
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise/internal/parse"
 )
 
-var programHash = regexp.MustCompile(`^[0-9a-f]{32,}$`)
-
 // ReleaseName returns the name under which the cluster lists and compares a release of your code. It has no spaces
 // or quotes around it, no line breaks and no invisible characters. Of a hash or a very long name, it is the beginning.
 // It is empty if text has no name.
 func ReleaseName(text string) string {
 	name := parse.Release(text)
-	if programHash.MatchString(name) {
+	if len(name) >= 32 && strings.TrimLeft(name, "0123456789abcdef") == "" {
 		return name[:12]
 	}
 	return Shorten(name, 128)

@@ -45,7 +45,7 @@ const (
 	TroubleDecision  = "decision"  // rewound orchestrations need a decision; see [Guard]
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity, between partitions or for an activity
 	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes or Go workers
-	TroubleCanary    = "canary"    // the canary, which Name names, has stopped itself; Count is 1
+	TroubleCanary    = "canary"    // the canary, which Name names, has stopped itself or is misnamed; Count is 1
 	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity
 	TroubleLock      = "lock"      // a long wait for a locked entity
 	TroubleHeld      = "held"      // work waits for a paused queue or a held limiter, which Name names

@@ -55,3 +55,11 @@ func FuzzReleaseName(f *testing.F) {
 		}
 	})
 }
+
+func TestAUsualReleaseNameCostsNoMemory(t *testing.T) {
+	for _, name := range []string{"v1.4.2\n", "0123456789abcdef0123456789abcdef"} {
+		if n := testing.AllocsPerRun(100, func() { history.ReleaseName(name) }); n > 0 {
+			t.Errorf("%q needs %v allocations", name, n)
+		}
+	}
+}

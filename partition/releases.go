@@ -1,16 +1,20 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// noteRelease sets [Record].Writer. A run on a node needs it only for the starts of its children.
+// noteRelease sets [Record].Writer. A run on a node needs it only for the starts of its children, and from edition 2
+// on to tell which fields of messages it has read.
 func noteRelease(r *Record, t Turn) {
 	startsChild := func(e history.Event) bool { return e.Body.Kind() == history.KindSubOrchestrationInstanceCreated }
-	if e := &t.Episode; e.Release != 0 && !t.Ended.IsZero() && (e.OnGoWorker || r.Writer != 0 || slices.ContainsFunc(e.Decided, startsChild)) {
+	if e := &t.Episode; e.Release != 0 && !t.Ended.IsZero() && (e.OnGoWorker || r.Writer != 0 ||
+		cmp.Or(r.Edition, history.EditionIn(e.Decided)) >= 2 || slices.ContainsFunc(e.Decided, startsChild)) {
 		r.Writer = e.Release
 	}
 }
@@ -53,12 +57,14 @@ type RecentRun struct {
 	Failed bool `msgpack:",omitempty"`
 	// Underway is set if it is open, has not failed, and does not just wait for an event. It may be in a backlog.
 	Underway bool `msgpack:",omitempty"`
-	// Steps counts its decisions, without that to end.
+	// Steps counts its decisions, without that to end, and without those that repeat a step which is still open.
 	Steps int32 `msgpack:",omitempty"`
 	// FailsSince is when the step began that keeps failing; zero: none does. Updated is its last failure, or else
 	// the last change of the run.
 	FailsSince time.Time `msgpack:",omitempty"`
 	Updated    time.Time `msgpack:",omitempty"`
+	// LacksField is set, beside Failed, if it waits for code that knows a field.
+	LacksField bool `msgpack:",omitempty"`
 }
 
 // ReleaseRuns reads up to open of the open runs, and about Records of the runs that have begun since some time.
@@ -98,7 +104,7 @@ func (s Sample) ReleaseRuns(r Reader, open int, since time.Time) (runs ReleaseRu
 
 // readRecent reads runs of a name in the order of their starts, whatever has become of them: so no release is favored.
 // Runs may get their outcome long after their start. So if there are too many, half of them are the newest, and the
-// others begin at the next one that has failed, that is parked, and that has completed.
+// others begin at the next one that has failed, that is parked, and that has completed, and at one whose step keeps failing.
 func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, runs *ReleaseRuns) error {
 	add := func(a Address, rec *Record) (bool, error) {
 		began := rec.Created
@@ -121,7 +127,10 @@ func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, r
 	if q.After, err = q.Find(r, add); err != nil || q.After.ID == "" {
 		return err
 	}
-	var begins []time.Time
+	begins, err := findFailingStep(r, q, since)
+	if err != nil {
+		return err
+	}
 	for _, f := range []history.Filter{{Status: []history.Status{history.Failed}}, {WaitsFor: history.WaitsForCode.String()}, {Status: []history.Status{history.Completed}}} {
 		outcome := q
 		f.Name, f.Created.From = l.Name, since
@@ -150,12 +159,38 @@ func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, r
 	return err
 }
 
+// findFailingStep returns the time just after the start of a run whose step keeps failing, if it finds one behind q.After.
+// No list has these runs, and their back-offs may be long. So it reads a few open runs of ever greater ages.
+func findFailingStep(r Reader, q Search, since time.Time) (found []time.Time, _ error) {
+	q.Filter.Status, q.Filter.Created.From, q.MaxRows = []history.Status{history.Running}, since, (q.MaxRows+3)/4
+	for skip := 15 * time.Second; skip < 30*24*time.Hour; skip *= 4 {
+		next, err := q.Find(r, func(a Address, rec *Record) (bool, error) {
+			run := recentRun(a.ID, rec)
+			err := run.noteFailingStep(r, a, rec)
+			if !run.FailsSince.IsZero() {
+				found = append(found, rec.Created.Add(1))
+			}
+			return found == nil, err
+		})
+		if q.Filter.Created.To = next.Created.Add(-skip); err != nil || found != nil || !q.Filter.Created.To.After(since) {
+			return found, err
+		}
+	}
+	return nil, nil
+}
+
 func recentRun(id history.InstanceID, rec *Record) RecentRun {
 	parked := rec.IsParked() && rec.Parked.Cause != Unbound && rec.Parked.Cause != NoRoom && !rec.Parked.LacksMemory()
 	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Updated: rec.Updated, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
 	if run.Failed = parked || rec.Status == history.Failed; !rec.Status.Ended() {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()
 		run.Underway, run.Steps = !parked && !rests, rec.LastID+1
+		run.LacksField = parked && rec.Parked.Why.Code == reason.UnknownField
+		for _, retry := range rec.Retries { // each adds a timer, and then an attempt
+			if run.Steps -= 2 * int32(retry.Attempt-1); !retry.Due.IsZero() {
+				run.Steps++
+			}
+		}
 	}
 	if rec.Edition > 0 {
 		run.Steps-- // its record is no step

@@ -237,3 +237,16 @@ func TestRecentRunsReachOutcomesBehindABacklog(t *testing.T) {
 		t.Errorf("of %d runs, %d are parked by their code", len(seen), failed)
 	}
 }
+
+func TestRecentRunsReachOldStepsThatKeepFailing(t *testing.T) {
+	c := newCrowd(t)
+	c.add(400, "order", "", func(_ Store, _ Address, r *Record) {
+		r.LastID, r.Retries = 5, []history.CodeRetry{{Kind: history.WaitsForActivity, Name: "charge", Attempt: 4, Failures: 3, First: r.Created, Due: at(900)}}
+	})
+	c.add(200, "order", "", inAttempt("charge", 1))
+	runs, err := Sample{Partition: 7, Hub: "default", Records: 80}.ReleaseRuns(c, 0, at(0))
+	c.must(err)
+	if last := runs.Recent[len(runs.Recent)-1]; !last.Failed || last.Steps != 1 || len(runs.Recent) > 80 {
+		t.Errorf("the oldest of %d runs is %+v, want one that fails at its first step", len(runs.Recent), last)
+	}
+}

@@ -224,6 +224,8 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 		return append(all, Advice{"Or delete the state, if nobody needs it", a.about("purge")})
 	case a.id.IsEntity():
 		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
+	case c.Kind == history.WaitsForCode:
+		all = append(all, Advice{Text: `If the field is in a new event, and only a bad release declares it, "reprise withdraw" that release. The run then drops the field`})
 	}
 	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
 }

@@ -18,7 +18,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	episode, err := inOrder(e.Cluster.Route(runOf(&req)), func(only releases) (history.Episode, error) {
 		return hereOrElsewhere(e, req.Key, only,
 			func() (history.Episode, error) {
-				e.nameNewFields(&req, route{node: e.self})
+				e.address(&req, route{node: e.self})
 				episode, err := e.code.Episode(ctx, req)
 				req.Untried = req.Untried && ranNoLocal(err)
 				err = e.addRelease(nil, e.self, req.FormatLevel, &episode, err)
@@ -59,16 +59,19 @@ func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAns
 	return inOrder(e.Cluster.Route(runOf(&q.Execution)), func(only releases) (leader.QueryAnswer, error) {
 		return hereOrElsewhere(e, q.Execution.Key, only,
 			func() (leader.QueryAnswer, error) {
-				e.nameNewFields(&q.Execution, route{node: e.self})
+				e.address(&q.Execution, route{node: e.self})
 				return e.code.Query(ctx, q)
 			},
 			func(here error) (leader.QueryAnswer, error) { return e.queryElsewhere(ctx, q, only, here) })
 	})
 }
 
-// nameNewFields completes a request for one host. A query needs that, too: later episodes continue its replay.
-func (e *Executor) nameNewFields(req *leader.EpisodeRequest, to route) {
+// address completes a request for one host. A query needs that, too: later episodes continue its replay.
+func (e *Executor) address(req *leader.EpisodeRequest, to route) {
 	req.NewFields = e.Cluster.NewFields(runOf(req), e.Cluster.ReleaseOf(to.worker, to.node))
+	if req.Asked != nil && req.FormatLevel >= history.EditionLevel {
+		req.Asked.Set(e.Cluster.ReleaseName(to.worker, to.node))
+	}
 }
 
 // errUnfitBefore stands for the answer of this node's code if that was not asked; see [position].
@@ -123,7 +126,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 	episode, err := elsewhere(ctx, e.hosts, s, here, func(v *visit) (history.Episode, error) {
 		asked := req
 		asked.Untried = *untried
-		e.nameNewFields(&asked, v.route)
+		e.address(&asked, v.route)
 		episode, err := e.watchedEpisode(v, &asked)
 		*untried = *untried && ranNoLocal(err)
 		err = e.addRelease(v.worker, v.node, req.FormatLevel, &episode, err)
@@ -145,7 +148,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 
 func (e *Executor) queryElsewhere(ctx context.Context, q leader.Inquiry, only releases, here error) (leader.QueryAnswer, error) {
 	answer, err := elsewhere(ctx, e.hosts, e.searchFor(&q.Execution, only, here), here, func(v *visit) (leader.QueryAnswer, error) {
-		e.nameNewFields(&q.Execution, v.route)
+		e.address(&q.Execution, v.route)
 		return e.watchedQuery(v, &q)
 	})
 	if errors.Is(err, errAbandoned) { // the leader does not repeat a query, so the router must, as after a lost connection

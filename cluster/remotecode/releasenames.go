@@ -35,5 +35,6 @@ func (e *Executor) addRelease(w *history.Worker, node peer.NodeID, level int, ep
 }
 
 func causedByCode(err error) bool {
-	return errors.Is(err, leader.ErrPanicked) || errors.Is(err, leader.ErrCodec) || errors.Is(err, leader.ErrEndsProcess) || unfit(err)
+	_, tooLarge := errors.AsType[tooLargeError](err)
+	return tooLarge || errors.Is(err, leader.ErrPanicked) || errors.Is(err, leader.ErrCodec) || errors.Is(err, leader.ErrEndsProcess) || unfit(err)
 }

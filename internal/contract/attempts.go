@@ -59,7 +59,7 @@ type ActivityResult struct {
 	Node    string // which node or Go worker ran it, for people
 	Result  history.Payload
 	Failure *history.Failure
-	// Release is the [NamedRelease] of the code there.
+	// Release is the [history.ReleaseName] of the code there.
 	Release string `msgpack:",omitempty"`
 	// OnWorker is set if the attempt was meant for a worker.
 	OnWorker bool `msgpack:",omitempty"`

@@ -112,6 +112,8 @@ type EpisodeRequest struct {
 	// Reserve waits until the node has memory for an episode that has decided and published so many bytes so far.
 	// It is nil in other processes.
 	Reserve func(bytes int)
+	// Asked is for the executor to set. Likewise.
+	Asked *AskedRelease
 }
 
 // DefaultVersionPatch tells the episode that gives a default version from one in which the user's code chooses a version.

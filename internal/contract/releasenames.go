@@ -1,16 +1,25 @@
 package contract
 
-import (
-	"strings"
+import "sync"
 
-	"github.com/reprise-run/reprise/history"
-)
+// AskedRelease is the name of the release that has got an episode last. The leader needs it if no answer comes.
+// It is safe for concurrent use.
+type AskedRelease struct {
+	mu    sync.Mutex // guards the fields below
+	name  string
+	asked bool
+}
 
-// NamedRelease returns the name that runs and attempts record for the program of a node or a Go worker. It is empty for the
-// default, which is a hash of the executable in 32 digits.
-func NamedRelease(program string) string {
-	if program == "" || len(program) == 32 && strings.TrimLeft(program, "0123456789abcdef") == "" {
-		return ""
-	}
-	return history.ReleaseName(program)
+// Set notes a release. Its name may be empty.
+func (a *AskedRelease) Set(name string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.name, a.asked = name, true
+}
+
+// Get returns what was set last.
+func (a *AskedRelease) Get() (name string, asked bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.name, a.asked
 }

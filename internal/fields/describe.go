@@ -47,6 +47,8 @@ func isOpaque(text string) bool { return text == "?" || len(text) == 17 && text[
 type sampler struct {
 	open  map[reflect.Type]bool // the types around the present one
 	parts int
+	// anyCodec adds each field under its [otherNames], too.
+	anyCodec bool
 }
 
 func (s *sampler) of(t reflect.Type) any {
@@ -92,6 +94,11 @@ func (s *sampler) fields(t reflect.Type) map[string]any {
 		tag := f.Tag.Get("json")
 		name, options, _ := strings.Cut(tag, ",")
 		embeds := f.Anonymous && (f.Type.Kind() == reflect.Struct || f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct)
+		if s.anyCodec && f.IsExported() {
+			for _, other := range otherNames(f, cmp.Or(name, f.Name)) {
+				all[other] = s.of(f.Type)
+			}
+		}
 		if tag == "-" || !f.IsExported() && !embeds {
 			continue
 		}

@@ -1,6 +1,7 @@
 package fields
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -38,18 +39,21 @@ func (c *Catalog) Add(message string, t reflect.Type) {
 	c.bytes += len(message)
 }
 
-// Describe returns the paths of each message, separated by spaces. The result is [Bounded].
-func (c *Catalog) Describe() map[string]string {
+// Describe returns the paths of each message, separated by spaces, with a line for each type. The result is [Bounded].
+func (c *Catalog) Describe(inJSON bool) map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := make(map[string]string)
 	for message, types := range c.types {
-		paths := make(map[string]bool)
+		lines := make(map[string]bool)
 		for _, t := range types {
-			addPaths(paths, "", Read(Describe(t, true)).json)
+			paths, s := make(map[string]bool), sampler{open: make(map[reflect.Type]bool), anyCodec: !inJSON}
+			addPaths(paths, "", s.of(t))
+			delete(paths, "")
+			lines[strings.Join(slices.Sorted(maps.Keys(paths)), " ")] = true
 		}
-		if delete(paths, ""); len(paths) > 0 {
-			all[message] = strings.Join(slices.Sorted(maps.Keys(paths)), " ")
+		if text := strings.Join(slices.Sorted(maps.Keys(lines)), "\n"); text != "" {
+			all[message] = text
 		}
 	}
 	return Bounded(all)
@@ -74,12 +78,26 @@ var punctuation = strings.NewReplacer("_", "", ".", "", " ", "")
 // segment is the same for the spellings that codecs give a name.
 func segment(name string) string { return "." + punctuation.Replace(strings.ToLower(name)) }
 
-// AddNew adds the paths of another release that the own one lacks. Both are from [Catalog.Describe].
+// otherNames returns what other codecs may call a field, apart from spellings of its name in JSON.
+func otherNames(f reflect.StructField, inJSON string) (names []string) {
+	for _, codec := range []string{"msgpack", "msg", "cbor", "codec", "bson", "yaml"} {
+		name, _, _ := strings.Cut(f.Tag.Get(codec), ",")
+		if name = cmp.Or(name, f.Name); segment(name) != segment(inJSON) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// AddNew adds the paths of each message that another release declares unlike the own one. Both are from
+// [Catalog.Describe]. Paths that both have count, too: the own one may have them in a type that the run does not use.
 func AddNew(paths map[string][]string, other, own map[string]string) {
 	for message, described := range other {
-		known := append(strings.Fields(own[message]), paths[message]...)
+		if described == own[message] {
+			continue
+		}
 		for path := range strings.FieldsSeq(described) {
-			if !slices.Contains(known, path) {
+			if !slices.Contains(paths[message], path) {
 				paths[message] = append(paths[message], path)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -26,7 +27,7 @@ func TestOnlyDeclaredFieldsOfAMessageCount(t *testing.T) {
 	other.Add("paid", reflect.TypeFor[newer]())
 	other.Add("paid", reflect.TypeFor[struct{ Note any }]())
 	paths := map[string][]string{}
-	AddNew(paths, other.Describe(), own.Describe())
+	AddNew(paths, other.Describe(true), own.Describe(true))
 
 	for payload, want := range map[string]string{
 		`{"Lines":[{"Price":1},{"Agent":1,"tax":2}]}`: "tax",
@@ -59,5 +60,32 @@ func TestACatalogIsBounded(t *testing.T) {
 	}
 	if len(c.types) != maxNameBytes/8 {
 		t.Errorf("it has %d names", len(c.types))
+	}
+}
+
+func TestAnotherTypeOfAMessageHidesNoNewField(t *testing.T) {
+	var own, other Catalog
+	own.Add("approved", reflect.TypeFor[struct{ Cents int }]())
+	own.Add("approved", reflect.TypeFor[struct{ Cents, Discount int }]())
+	other.Add("approved", reflect.TypeFor[struct{ Cents, Discount int }]())
+	paths := map[string][]string{}
+	if AddNew(paths, own.Describe(true), own.Describe(true)); len(paths) > 0 {
+		t.Errorf("the same declarations add %v", paths)
+	}
+	if AddNew(paths, other.Describe(true), own.Describe(true)); !slices.Contains(paths["approved"], ".discount") {
+		t.Errorf("the paths are %v", paths)
+	}
+}
+
+func TestAMessageHasTheNamesOfOtherCodecs(t *testing.T) {
+	var c Catalog
+	c.Add("paid", reflect.TypeFor[struct {
+		Discount int `json:"off" msgpack:"disc,omitempty"`
+		Fee      int `json:"-"`
+	}]())
+	for inJSON, want := range map[bool]string{true: ".off", false: ".disc .discount .fee .off"} {
+		if got := c.Describe(inJSON)["paid"]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -39,20 +39,34 @@ func CanaryState(c history.Canary) string {
 
 // Misnamed warns if the canary has no workers, but a release with nearly its name has. Otherwise it returns "".
 func Misnamed(r history.Releases) (warning string) {
-	const shortHash = 7 // as git prints it
-	plain := func(name string) string { return strings.TrimPrefix(strings.ToLower(name), "v") }
-	canary := plain(r.Canary.Release)
+	var connected []string
 	for _, u := range r.All {
-		switch name := plain(u.Release); {
-		case u.Workers == 0 || canary == "":
-		case u.Release == r.Canary.Release:
-			return ""
-		case name == canary || len(canary) >= shortHash && strings.HasPrefix(name, canary):
-			warning = fmt.Sprintf("the workers of %q are not part of the canary %q; if they should be, set it with their name", u.Release, r.Canary.Release)
+		if u.Workers > 0 {
+			connected = append(connected, u.Release)
 		}
+	}
+	if meant := Meant(r.Canary.Release, connected); meant != "" {
+		warning = fmt.Sprintf("the workers of %q are not part of the canary %q; if they should be, set it with their name", meant, r.Canary.Release)
 	}
 	return warning
 }
+
+// Meant returns the release that has nearly a given name. It is empty if there is none, or if one has just that name.
+func Meant(given string, releases []string) (meant string) {
+	plain := func(name string) string { return strings.TrimPrefix(strings.ToLower(name), "v") }
+	for _, release := range releases {
+		switch a, b := plain(given), plain(release); {
+		case release == given || a == "":
+			return ""
+		case a == b || commit.MatchString(a) && commit.MatchString(b) && strings.HasPrefix(max(a, b), min(a, b)):
+			meant = release
+		}
+	}
+	return meant
+}
+
+// commit matches a hash, also as git shortens it.
+var commit = regexp.MustCompile(`^[0-9a-f]{7,}$`)
 
 // Row is a release in words.
 type Row struct {

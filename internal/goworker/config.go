@@ -42,6 +42,8 @@ type Config struct {
 	Log   *slog.Logger
 	// Connect calls serve with one stream after the other, until ctx is done or there is no hope.
 	Connect func(ctx context.Context, serve func(tether.Stream) error) error
+	// Messages replaces [history.Inputs].Messages, so that a test can run several releases in one process.
+	Messages map[string]string
 }
 
 func (c *Config) fill() {

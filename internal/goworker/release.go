@@ -7,13 +7,15 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/executor"
 )
 
 // describeCode completes the first offer.
 func (w *Worker) describeCode() {
 	w.offer.About.Code = codeOf(w.cfg.Program, w.cfg.Registry)
-	w.offer.About.Shapes, w.offer.About.Inputs = w.cfg.Registry.EntityShapes(), executor.Inputs(w.cfg.Registry)
+	w.offer.About.Shapes, w.offer.About.Inputs = w.cfg.Registry.EntityShapes(), w.cfg.Registry.Inputs()
+	if w.cfg.Messages != nil {
+		w.offer.About.Inputs.Messages = w.cfg.Messages
+	}
 	if w.cfg.Preflight {
 		withholdAll(&w.offer)
 	}

@@ -10,6 +10,9 @@ import (
 // Release reads the name of a release as it comes from an embedded file, a variable or a clipboard. It drops spaces and
 // quotes around the name, and invisible characters. Spaces and line breaks within it become one space.
 func Release(text string) string {
+	if name := strings.TrimSpace(text); !strings.ContainsFunc(name, func(c rune) bool { return c <= '\'' || c > '~' }) {
+		return name // the usual case, for each turn and attempt
+	}
 	text = strings.Map(func(c rune) rune {
 		if !unicode.IsSpace(c) && unicode.In(c, unicode.Cc, unicode.Cf) {
 			return -1

@@ -32,7 +32,9 @@ func (pk *parking) parkAbandoned(j *job) error {
 		return pk.instances.retryLater(j.instance)
 	case errors.Is(j.err, ErrCodec):
 		cause = partition.CodecFailed
-		pk.trials.planCodecRound()
+		if contract.ReasonOf(j.err).Code != reason.UnknownField {
+			pk.trials.planCodecRound()
+		}
 	case errors.Is(j.err, ErrPanicked) && known:
 		cause = partition.Panicked
 	case errors.Is(j.err, ErrMismatch):
@@ -51,7 +53,8 @@ const (
 	longestCodecPause = time.Minute
 )
 
-// codecRounds says when those instances are tried again.
+// codecRounds says when those instances are tried again. Rounds leave out those that lack a field: only a change of
+// the releases helps them, and each trial may repeat a local activity.
 type codecRounds struct {
 	pause time.Duration // 0: no round is planned
 	next  time.Duration // by the loop's uptime
@@ -72,6 +75,9 @@ func (tr *trials) codecRoundDue() time.Duration {
 
 func (tr *trials) beginCodecRound() error {
 	ranges, err := tr.rangesIn(partition.ParkedRange(tr.cfg.Partition, partition.CodecFailed))
+	for _, r := range ranges {
+		r.ofCodecRound = true
+	}
 	tr.add(ranges)
 	pause := min(2*tr.codec.pause, longestCodecPause)
 	if len(ranges) == 0 {

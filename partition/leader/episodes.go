@@ -68,6 +68,7 @@ type job struct {
 
 	countedAs string // in slowNames; set if it is slow
 
+	asked   contract.AskedRelease
 	request EpisodeRequest
 	entity  *EntityRequest // set for operations; then request has only the key and the name
 	queries []*query       // set for queries
@@ -178,6 +179,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
+		Asked: &j.asked,
 	}
 	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)
@@ -459,6 +461,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		return nil
 	}
 	if reason != "" {
+		ep.noteReleaseOfJob(j)
 		j.episode = failedTooLarge(reason)
 		ep.cfg.Executor.Forget(j.request.Key)
 	}

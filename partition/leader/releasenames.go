@@ -10,7 +10,13 @@ import (
 
 // noteReleaseOfJob notes the release of an episode that is not recorded, such as one that has panicked.
 func (b *base) noteReleaseOfJob(j *job) {
-	if in := j.instance; j.episode.Release != 0 && in.record.RanBy(j.episode.ReleaseName) && !in.fresh {
+	if j.episode.Release != 0 {
+		b.noteRanBy(j.instance, j.episode.ReleaseName)
+	}
+}
+
+func (b *base) noteRanBy(in *loadedInstance, release string) {
+	if in.record.RanBy(release) && !in.fresh {
 		partition.WriteReleases(&b.state, in.addr, in.record)
 	}
 }

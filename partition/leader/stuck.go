@@ -260,6 +260,9 @@ func (ep *episodes) noteHanging(j *job) error {
 	if in.job != j {
 		return nil
 	}
+	if name, asked := j.asked.Get(); asked {
+		ep.noteRanBy(in, name)
+	}
 	reason := fmt.Sprintf("an episode did not yield within %s; the code loops, or waits for something outside Reprise; the log of the node that ran it has the stack", ep.cfg.Limits.Stuck)
 	if err := ep.parking.park(in, partition.Stuck, reason, []string{didNotYield}); err != nil {
 		return err

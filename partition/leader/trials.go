@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -43,6 +44,8 @@ type trialRange struct {
 	partition.Parked
 	from, to []byte
 	all      bool // try the next one whatever program has tried it; see mayRepeat
+
+	ofCodecRound bool // see [codecRounds]
 }
 
 // mayRepeat reports whether a program may try an instance again. A turn that was too large for the log
@@ -160,6 +163,9 @@ func (tr *trials) step() error {
 		tr.ranges = slices.Delete(tr.ranges, i, i+1)
 	}
 	if in == nil || in.record == nil || in.record.Parked.Cause != r.Cause || in.record.IsSuspended() || in.job != nil && in.job.queries == nil {
+		return nil
+	}
+	if r.ofCodecRound && in.record.Parked.Why.Code == reason.UnknownField {
 		return nil
 	}
 	tr.trial = &trial{instance: in, of: r, began: tr.uptime}

@@ -160,6 +160,9 @@ func (r *Router) Changed() {
 	r.planChange(codes)
 	r.indexing.Unlock()
 	r.saveSoon()
+	if len(codes) < len(before.codes) && r.cfg.Forgot != nil {
+		r.cfg.Forgot()
+	}
 	if before.several || x.several || r.hasKept.Load() {
 		r.cfg.Wake()
 	}

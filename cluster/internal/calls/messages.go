@@ -15,7 +15,7 @@ type reader struct {
 }
 
 // NewFields returns the fields of messages that a release must not drop in a run; nil if there are none. Releases that
-// have gone count, too: messages outlast a rollback.
+// have gone count, too: messages outlast a rollback. One that is withdrawn counts only for what it has read.
 func (r *Router) NewFields(run rollout.Run, release uint64) *codecs.NewFields {
 	x := r.index.Load()
 	if !x.withMessages[run.Work.Name] {
@@ -39,15 +39,14 @@ func (x *index) newFieldsFor(r reader) *codecs.NewFields {
 		if c.isProgramOf(x.byID[r.release]) || c.Hub != "" && c.Hub != r.hub || !c.binds(r.orchestrator) {
 			continue
 		}
-		declared := own.Messages
-		if c.Inputs.Executable == own.Executable { // it has the declarations of both releases
-			declared = nil
+		if !c.withdrawn {
+			fields.AddNew(n.OfAny, c.Inputs.Messages, own.Messages)
 		}
-		if fields.AddNew(n.OfAny, c.Inputs.Messages, declared); c.id == r.last || r.last == 0 {
-			fields.AddNew(n.OfLast, c.Inputs.Messages, declared)
+		if c.id == r.last || r.last == 0 {
+			fields.AddNew(n.OfLast, c.Inputs.Messages, own.Messages)
 		}
 	}
-	if len(n.OfAny) == 0 {
+	if len(n.OfAny)+len(n.OfLast) == 0 {
 		return nil
 	}
 	return n

@@ -2,28 +2,30 @@ package calls
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
 func TestWhichFieldsOfMessagesAreNew(t *testing.T) {
 	release := func(id uint64, name, paths string) *code {
-		inputs := history.Inputs{Messages: map[string]string{"paid": paths}, Executable: name}
+		inputs := history.Inputs{Messages: map[string]string{"paid": paths}}
 		return &code{id: id, Host: Host{Hub: "shop", Code: name, Release: name, Orchestrators: []string{"order"}, Inputs: inputs}}
 	}
 	for name, c := range map[string]struct {
 		change func(other *code)
 		want   []string
 	}{
-		"another release":     {func(*code) {}, []string{".discount"}},
-		"on a node":           {func(c *code) { c.Hub = "" }, []string{".discount"}},
-		"gone for long":       {func(c *code) { c.retired = true }, []string{".discount"}},
-		"the same executable": {func(c *code) { c.Inputs.Executable = "v1" }, []string{".cents", ".discount"}},
-		"the same fields":     {func(c *code) { c.Inputs.Messages["paid"] = ".cents" }, nil},
-		"the same release":    {func(c *code) { c.Release = "v1" }, nil},
-		"another task hub":    {func(c *code) { c.Hub = "bank" }, nil},
-		"another service":     {func(c *code) { c.Orchestrators = []string{"invoice"} }, nil},
+		"another release":  {func(*code) {}, []string{".cents", ".discount"}},
+		"on a node":        {func(c *code) { c.Hub = "" }, []string{".cents", ".discount"}},
+		"gone for long":    {func(c *code) { c.retired = true }, []string{".cents", ".discount"}},
+		"the same fields":  {func(c *code) { c.Inputs.Messages["paid"] = ".cents" }, nil},
+		"the same release": {func(c *code) { c.Release = "v1" }, nil},
+		"another task hub": {func(c *code) { c.Hub = "bank" }, nil},
+		"another service":  {func(c *code) { c.Orchestrators = []string{"invoice"} }, nil},
 	} {
 		own, other := release(1, "v1", ".cents"), release(2, "v2", ".cents .discount")
 		c.change(other)
@@ -35,4 +37,16 @@ func TestWhichFieldsOfMessagesAreNew(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLeadersHearThatAReleaseIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var told atomic.Int32
+		f := newFleet(t, "v1", "v2")
+		f.releases, f.router.cfg.Forgot = f.releases[:1], func() { told.Add(1) }
+		f.router.Changed()
+		if time.Sleep(remembered + time.Second); told.Load() != 1 {
+			t.Errorf("they are told %d times", told.Load())
+		}
+	})
 }

@@ -36,7 +36,9 @@ type Config struct {
 	InSDK func(history.Work) bool
 	// Wake tells the leaders that attempts may have room now.
 	Wake func()
-	Log  *slog.Logger
+	// Forgot is called when code is not remembered any more. Runs may have waited for its fields. It may be nil.
+	Forgot func()
+	Log    *slog.Logger
 	// Dev waits for no worker that has ended, because a hot reloader replaces it.
 	Dev bool
 	// Self is the name of the node.

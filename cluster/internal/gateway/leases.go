@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition"
@@ -175,7 +174,7 @@ func (le *Lease) end(runsOn bool) leader.ActivityResult {
 	} else {
 		le.noteReturn()
 	}
-	return leader.ActivityResult{Node: le.link.worker.Name, Release: contract.NamedRelease(le.link.worker.Go.Program), OnWorker: true, Ran: time.Since(le.began)}
+	return leader.ActivityResult{Node: le.link.worker.Name, Release: history.ReleaseName(le.link.worker.Go.Program), OnWorker: true, Ran: time.Since(le.began)}
 }
 
 // noteReturn notes that the function of an attempt has returned, or that nobody will say so. Call with mu held.

@@ -22,7 +22,13 @@ var (
 // retrying starts a release whose sales call a step until that succeeds.
 func (s *shop) retrying(name string, how []reprise.ActivityOption, step func() error) {
 	r := reprise.NewRegistry()
-	reprise.Bind(r, sale, func(o *reprise.Orchestration, _ string) (string, error) { return saleStep.Call(o, 0, how...) })
+	reprise.Bind(r, sale, func(o *reprise.Orchestration, mode string) (string, error) {
+		out, err := saleStep.Call(o, 0, how...)
+		if err == nil && mode == "sleep" {
+			err = o.Sleep(24 * time.Hour)
+		}
+		return out, err
+	})
 	reprise.Bind(r, saleStep, func(context.Context, int) (string, error) { return name, step() })
 	s.goWorker(name, "n1", r, func(c *goworker.Config) { c.Program = name })
 	settleWork()
@@ -56,6 +62,21 @@ func TestAStepThatKeepsFailingStopsTheCanary(t *testing.T) {
 				if _, uses := s.releases(); uses["v2"].Failed < 10 || uses["v1"].Failed != 0 {
 					t.Errorf("the releases are %+v", uses)
 				}
+			})
+		})
+	}
+}
+
+func TestRetriesInCodeAreNoProgressOfACanary(t *testing.T) {
+	for name, how := range map[string][]reprise.ActivityOption{"local": locally, "handler": byHandler} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, func(t *testing.T, s *shop) {
+				s.canary("v2", 30, true)
+				s.retrying("v1", how, func() error { return nil })
+				s.retrying("v2", how, func() error { return errors.New("broken") })
+				s.sales("sale", "sleep", 60)
+				pass(10 * time.Second)
+				s.wantStopped(true)
 			})
 		})
 	}

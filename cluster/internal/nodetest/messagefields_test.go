@@ -4,13 +4,18 @@ package nodetest
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -29,16 +34,31 @@ func (f reducedFare) total() int { return f.Cents - f.Discount }
 
 const withDiscount, withStrayField = `{"Cents":100,"Discount":30}`, `{"Cents":100,"Discount":0,"Agent":"x"}`
 
-// bindRide binds a run that gets its fare in the way that its input names, and returns the total after "pay".
-func bindRide[F interface{ total() int }](r *reprise.Registry) {
+// bindRide binds a run that gets its fare in the way that its input names, and returns the total after "pay". It returns
+// the messages of a process that has only this release.
+func bindRide[F interface{ total() int }](r *reprise.Registry) map[string]string {
 	event, update := reprise.NewEvent[F]("Fare").SkipInvalid(), reprise.NewUpdate[F, int]("fare")
 	reprise.Bind(r, reprise.NewOrchestrator[string, int]("ride"), func(o *reprise.Orchestration, way string) (_ int, err error) {
 		var got F
 		switch way {
 		case "event":
 			got, err = event.Await(o)
+		case "local":
+			if err := o.Sleep(time.Minute); err != nil {
+				return 0, err
+			}
+			if _, err := saleStep.Call(o, 0, reprise.Local()); err != nil {
+				return 0, err
+			}
+			got, err = event.Await(o)
 		case "handle":
 			update.Handle(o, func(f F) (int, error) { got = f; return f.total(), nil })
+		case "late":
+			update.Check(o, func(F) error { return nil })
+			if err := o.Sleep(time.Minute); err != nil {
+				return 0, err
+			}
+			fallthrough
 		case "receive":
 			asked, err := update.Receive(o).Await(o)
 			if err != nil {
@@ -50,13 +70,20 @@ func bindRide[F interface{ total() int }](r *reprise.Registry) {
 		_, unpaid := salePay.Await(o)
 		return got.total(), cmp.Or(err, unpaid)
 	})
+	return messagesOf[F]()
 }
 
-func (s *shop) rideWorker(release string, edition int, bind func(*reprise.Registry)) *testGoWorker {
+func messagesOf[F any]() map[string]string {
+	var c fields.Catalog
+	c.Add(`event "fare"`, reflect.TypeFor[F]())
+	c.Add(`update "fare"`, reflect.TypeFor[F]())
+	return c.Describe(true)
+}
+
+func (s *shop) rideWorker(release string, edition int, bind func(*reprise.Registry) map[string]string) *testGoWorker {
 	r := reprise.NewRegistry(reprise.Edition(edition))
-	bind(r)
 	defer settleWork()
-	return s.goWorker(release, "n2", r, func(c *goworker.Config) { c.Program = release })
+	return s.goWorker(release, "n2", r, func(c *goworker.Config) { c.Program, c.Messages = release, bind(r) })
 }
 
 func (s *shop) ride(id, way string) leader.InstanceRef {
@@ -75,7 +102,7 @@ func (s *shop) raiseFare(ref leader.InstanceRef, data string) {
 
 func (s *shop) wantFareTaken(ref leader.InstanceRef) {
 	s.t.Helper()
-	if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "taken "+string(ref.ID)); got != "70" || err != nil {
+	if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "fare "+string(ref.ID)); got != "70" || err != nil {
 		s.t.Errorf("the update of %s returned %s, %v; want 70", ref.ID, got, err)
 	}
 }
@@ -102,7 +129,7 @@ func TestTheOldReleaseDropsNoFieldOfAMessage(t *testing.T) {
 		s.raiseFare(stray, withStrayField)
 		s.raiseFare(event, withDiscount)
 		for _, ref := range updated {
-			if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "refused "+string(ref.ID)); err == nil || !strings.Contains(err.Error(), `field "Discount"`) {
+			if got, err := s.update(s.liveNode(), string(ref.ID), "fare", withDiscount, "fare "+string(ref.ID)); err == nil || !strings.Contains(err.Error(), `field "Discount"`) {
 				t.Fatalf("the update of %s returned %s, %v", ref.ID, got, err)
 			}
 		}
@@ -143,6 +170,8 @@ func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
 		s.wantOutcome("100", early) // it has never had the discount
 		pass(6 * time.Minute)
 		s.wantWaitForDiscount(rides...)
+		s.withdraw("v2", false) // it has read the discounts
+		s.wantWaitForDiscount(rides...)
 
 		s.rideWorker("v3", 2, bindRide[fullFare])
 		s.wantOutcome("100", rides...)
@@ -157,5 +186,86 @@ func TestEdition1MayDropAFieldOfAMessage(t *testing.T) {
 		s.raiseFare(ref, withDiscount)
 		s.pay(ref)
 		s.wantOutcome("100", ref)
+	})
+}
+
+func TestABadCanaryWithANewFieldStopsAndIsWithdrawn(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.rideWorker("v1", 2, bindRide[fare])
+		s.canary("v2", 30, true)
+		s.rideWorker("v2", 2, func(r *reprise.Registry) map[string]string {
+			reprise.Bind(r, reprise.NewOrchestrator[string, int]("ride"), func(o *reprise.Orchestration, _ string) (int, error) {
+				return 0, cmp.Or(o.Sleep(5*time.Minute), errors.New("broken"))
+			})
+			return messagesOf[reducedFare]()
+		})
+		var old leader.InstanceRef
+		for i := range 60 {
+			ref := s.ride(fmt.Sprint("sale", i), "event")
+			if s.raiseFare(ref, withDiscount); s.status(s.liveNode(), ref).Release == "v1" {
+				old = ref
+			}
+		}
+		s.pay(old)
+		pass(5 * time.Minute)
+		s.wantStopped(true)
+		s.wantWaitForDiscount(old)
+		s.withdraw("v2", false)
+		s.wantOutcome("100", old)
+	})
+}
+
+func TestARunRestsWhileItWaitsForAField(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var calls atomic.Int32
+		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
+		s.rideWorker("v1", 2, func(r *reprise.Registry) map[string]string {
+			reprise.Bind(r, saleStep, func(context.Context, int) (string, error) { calls.Add(1); return "", nil })
+			return bindRide[fare](r)
+		})
+		pass(6 * time.Minute) // until nothing awaits v2
+		ref := s.ride("local", "local")
+		s.raiseFare(ref, withDiscount)
+		pass(3 * time.Minute)
+		if s.wantWaitForDiscount(ref); calls.Load() != 1 {
+			t.Errorf("the local activity has run %d times", calls.Load())
+		}
+	})
+}
+
+func TestAnAcceptedUpdateWaitsForItsField(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.rideWorker("v1", 2, bindRide[fare])
+		ref := s.ride("late", "late")
+		req := leader.UpdateRequest{Instance: ref, Name: "fare", Input: history.Payload(withDiscount), Identity: requestNow("fare")}
+		if reply, err := s.liveNode().Update(s.within(time.Second), req); err == nil {
+			t.Fatalf("got the reply %+v", reply)
+		}
+		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
+		pass(time.Minute)
+		s.wantWaitForDiscount(ref)
+		s.rideWorker("v2", 2, bindRide[reducedFare])
+		s.pay(ref)
+		s.wantOutcome("70", ref)
+	})
+}
+
+func TestANodeReplaysWhatItHasReadWithoutAField(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.options, w.bind = []reprise.RegistryOption{reprise.Edition(2)}, func(r *reprise.Registry, _ string) { bindRide[fare](r) }
+		w.start("n2", 1)
+		w.ready()
+		s := &shop{testCluster: w}
+		ref := s.ride("early", "event")
+		s.raiseFare(ref, withDiscount)
+		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
+		w.crash("n2")
+		w.start("n2", 1)
+		w.ready()
+		late := s.ride("late", "event")
+		s.raiseFare(late, withDiscount)
+		s.pay(ref)
+		s.wantOutcome("100", ref)
+		s.wantWaitForDiscount(late)
 	})
 }

@@ -164,7 +164,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 }
 
 func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
-	for next, want := range map[string]string{"v3": "Completed v3[bad]", strings.Repeat("0a", 16): "Completed [bad]"} {
+	for next, want := range map[string]string{"v3": "Completed v3[bad]", strings.Repeat("0a", 16): "Completed 0a0a0a0a0a0a[bad]"} {
 		withPlainNodes(t, func(t *testing.T, w *testCluster) {
 			bad := w.exporter("bad", bindExportRun)
 			w.startExports("panics", "continues")
@@ -216,4 +216,49 @@ func TestRunsShowTheReleaseOfANode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestATurnThatIsNotRecordedNamesItsRelease(t *testing.T) {
+	withPlainNodes(t, func(t *testing.T, w *testCluster) {
+		end := make(chan struct{})
+		defer close(end)
+		bind := func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, exportRun, func(o *reprise.Orchestration, mode string) (string, error) {
+				err := o.Sleep(time.Minute)
+				if mode == "large" {
+					return strings.Repeat("x", history.MaxPayloadBytes), err
+				}
+				if err == nil {
+					//reprisevet:ignore the turn must hang
+					<-end
+				}
+				return "", err
+			})
+		}
+		good := w.exporter("v1", bind)
+		w.startExports("loops", "large")
+		good.stop()
+		w.exporter("bad", bind)
+		time.Sleep(3 * time.Minute)
+		w.whySays(refOf("loops"), "Release bad of your code ran loops last.")
+		w.showsReleases("large", "Failed bad[v1]")
+		w.countsForRelease("bad", 2)
+	})
+}
+
+func TestANearlyRightNameOfAReleaseIsNoticed(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.canary("0123abc", 1, true)
+		s.exporter(strings.Repeat("0123abcd", 5), bindExportRun)
+		settleWork()
+		o, err := s.liveNode().Overview(s.within(time.Minute), "default")
+		if err != nil || len(o.Troubles) != 1 || !strings.Contains(o.Troubles[0].Title, "0123abcd0123 are not part of the canary") {
+			t.Errorf("the troubles are %+v: %v", o.Troubles, err)
+		}
+		err = s.liveNode().WithdrawRelease(s.within(time.Minute), "default", "0123abc", false)
+		if !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "0123abcd0123") {
+			t.Errorf("the withdrawal: %v", err)
+		}
+		s.withdraw("0123abcd0123", false)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -18,6 +19,8 @@ const (
 	// do that badly with at most maxChance. That is small, because the same canary is judged again and again.
 	minRatio  = 2
 	maxChance = 1e-6
+	// witnesses is how many runs of other releases tell a step that keeps failing from an outage.
+	witnesses = 9
 )
 
 // trial is a run, or all children of one parent that have the same name: these do not fail independently.
@@ -45,7 +48,26 @@ func (x *Index) recent(hub history.TaskHub, c history.Canary, parts []partition.
 			all = append(all, t)
 		}
 	}
+	if c.IsSet() {
+		excuseFields(c.Release, all)
+	}
 	return all
+}
+
+// excuseFields counts the wait for a field as a failure only if no other release than the canary has such waits.
+// Theirs may be for a field that the canary has declared, and would look like an outage.
+func excuseFields(canary string, runs []trial) {
+	excused := make(map[string]bool) // by name
+	for _, t := range runs {
+		if t.LacksField && t.program != canary {
+			excused[t.Name] = true
+		}
+	}
+	for i, t := range runs {
+		if t.LacksField && excused[t.Name] {
+			runs[i].Failed = false
+		}
+	}
 }
 
 // Judge says why a canary must stop; empty if it need not.
@@ -54,6 +76,7 @@ func (x *Index) Judge(hub history.TaskHub, c history.Canary, parts []partition.R
 }
 
 func judge(canary string, runs []trial) string {
+	slices.SortFunc(runs, func(a, b trial) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
 	runs = withoutOutages(canary, runs)
 	byName, families := make(map[string][]*trial), make(map[[3]string]*trial)
 	for i := range runs {
@@ -69,7 +92,6 @@ func judge(canary string, runs []trial) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		trials := byName[name]
-		slices.SortFunc(trials, func(a, b *trial) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
 		if !slices.ContainsFunc(trials, func(t *trial) bool { return t.program != canary }) {
 			if own, others := failsAlone(canary, trials, runs); own.Failed > 0 {
 				return fmt.Sprintf("%d of its %d runs of %q failed or were stuck, and %d of %d runs of other orchestrators on other releases", own.Failed, own.Recent, name, others.Failed, others.Recent)
@@ -93,13 +115,15 @@ func judge(canary string, runs []trial) string {
 	return ""
 }
 
-// withoutOutages leaves out the canary's runs whose step keeps failing, unless another release has got past such a
+// withoutOutages leaves out the canary's runs whose step keeps failing, unless other releases have got past such a
 // step meanwhile. After an outage, they may still be in a back-off when the runs of the others have recovered.
 func withoutOutages(canary string, runs []trial) []trial {
-	others := make(map[string][]*trial) // by name; "" has all
+	others := make(map[string][]*trial) // by name; "" has all that are not underway
 	for i := range runs {
 		if t := &runs[i]; t.program != canary {
-			others[t.Name], others[""] = append(others[t.Name], t), append(others[""], t)
+			if others[t.Name] = append(others[t.Name], t); !t.Underway {
+				others[""] = append(others[""], t)
+			}
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(runs), func(t trial) bool {
@@ -107,11 +131,24 @@ func withoutOutages(canary string, runs []trial) []trial {
 		if peers == nil {
 			peers = others[""]
 		}
-		return t.program == canary && !t.FailsSince.IsZero() && !slices.ContainsFunc(peers, func(peer *trial) bool {
-			passed := !peer.Failed && (!peer.Underway || peer.Steps > t.Steps)
-			return passed && !peer.Updated.Before(t.FailsSince) && !peer.Updated.After(t.Updated)
-		})
+		return t.program == canary && !t.FailsSince.IsZero() && !t.isOvertakenBy(peers)
 	})
+}
+
+// isOvertakenBy reports whether most of the peers that began next have passed the step of t while that was failing.
+// One peer proves nothing: it may have passed the step before, or not need it.
+func (t *trial) isOvertakenBy(peers []*trial) bool {
+	next, _ := slices.BinarySearchFunc(peers, t, func(a, b *trial) int { return a.Created.Compare(b.Created) })
+	ahead, behind := 0, 0
+	for ; next < len(peers) && ahead+behind < witnesses; next++ {
+		switch peer := peers[next]; {
+		case peer.Failed || peer.Underway && peer.Steps <= t.Steps || peer.Updated.After(t.Updated):
+			behind++
+		case !peer.Updated.Before(t.FailsSince):
+			ahead++
+		}
+	}
+	return ahead > behind
 }
 
 // withoutBacklog leaves out the runs of other releases that have not yet passed the steps at which the canary fails.
@@ -188,10 +225,17 @@ func isClearlyWorse(own, others, expected float64) bool {
 	return evidence >= -math.Log(maxChance)
 }
 
-// Troubles tells of a canary that has stopped itself.
-func Troubles(c history.Canary) []history.Trouble {
+// Troubles tells of a canary that has stopped itself, or that misses the name of a connected release.
+func Troubles(c history.Canary, connected []string) []history.Trouble {
 	if c.Stopped.IsZero() {
-		return nil
+		meant := fleet.Meant(c.Release, connected)
+		if meant == "" {
+			return nil
+		}
+		return []history.Trouble{{
+			Kind: history.TroubleCanary, Title: fmt.Sprintf("the workers of %s are not part of the canary %s", meant, c.Release), Name: c.Release, Count: 1, Oldest: c.Since,
+			Detail: "Its share does not limit them. If it should, set the canary with their name.",
+		}}
 	}
 	return []history.Trouble{{
 		Kind: history.TroubleCanary, Title: fmt.Sprintf("the canary %s has stopped itself", c.Release), Name: c.Release, Count: 1, Oldest: c.Stopped,

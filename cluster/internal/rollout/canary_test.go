@@ -91,3 +91,32 @@ func TestACanaryWithOnlyActivitiesReplacesNoRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestAFewRunsThatEndDuringAnOutageStopNoCanary(t *testing.T) {
+	at := func(seconds int) time.Time { return time.Unix(int64(seconds), 0) }
+	for othersEnd, stops := range map[int]bool{450: true, 600: false} {
+		var all []trial
+		for i := range 400 {
+			run := trial{partition.RecentRun{Name: "order", Created: at(i), Updated: at(othersEnd)}, "old"}
+			switch i % 10 {
+			case 0: // it does not need the step
+				run.Updated = at(450)
+			case 9:
+				run.program, run.Failed, run.FailsSince, run.Updated = "new", true, at(i), at(500)
+			}
+			all = append(all, run)
+		}
+		if why := judge("new", all); (why != "") != stops {
+			t.Errorf("if most others end at %d, the verdict is %q", othersEnd, why)
+		}
+	}
+}
+
+func TestWaitsForAFieldCountOnlyIfTheCanaryAloneHasThem(t *testing.T) {
+	for _, oldWaits := range []bool{false, true} {
+		runs := []trial{{partition.RecentRun{Failed: true, LacksField: true}, "new"}, {partition.RecentRun{Failed: oldWaits, LacksField: oldWaits}, "old"}}
+		if excuseFields("new", runs); runs[0].Failed == oldWaits || runs[1].Failed {
+			t.Errorf("the runs are %+v", runs)
+		}
+	}
+}
