@@ -96,9 +96,10 @@ func (p *preflight) checkAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	source := rollout.WithSchedules(allHubs{n, hubs})
 	var errs []error // one unreadable history must not hold up other names
 	for _, name := range slices.Clone(p.left) {
-		switch report, err := p.guardedCheck(ctx, allHubs{n, hubs}, name); {
+		switch report, err := p.guardedCheck(ctx, source, name); {
 		case errors.Is(err, leader.ErrEndsProcess):
 			n.code.withhold(name, "the check is "+err.Error())
 		case err != nil:
@@ -113,7 +114,7 @@ func (p *preflight) checkAll(ctx context.Context) error {
 }
 
 // guardedCheck checks a name, unless that has ended the processes before this one.
-func (p *preflight) guardedCheck(ctx context.Context, source allHubs, name string) (replay.Report, error) {
+func (p *preflight) guardedCheck(ctx context.Context, source rollout.Source, name string) (replay.Report, error) {
 	ticket, err := p.node.code.guard.Begin(ctx, crashes.Run{Subject: crashes.Subject{Program: p.program, Kind: crashes.Preflight, Name: name}})
 	if err != nil {
 		return replay.Report{}, err
@@ -123,7 +124,7 @@ func (p *preflight) guardedCheck(ctx context.Context, source allHubs, name strin
 	return report, err
 }
 
-func (p *preflight) check(ctx context.Context, source allHubs, name string) (report replay.Report, err error) {
+func (p *preflight) check(ctx context.Context, source rollout.Source, name string) (report replay.Report, err error) {
 	if entity, ok := strings.CutPrefix(name, "@"); ok && slices.Contains(p.node.code.registry.Entities(), entity) {
 		err = report.CheckStates(ctx, source, p.node.code.registry, entity)
 		return report, err
@@ -254,17 +255,48 @@ func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[hist
 	}
 }
 
-func (s allHubs) Schedules(ctx context.Context) (_ map[history.TaskHub][]schedule.Start, err error) {
+// Schedules leaves out those whose version is still to come. A program without it takes nothing away.
+func (s allHubs) Schedules(ctx context.Context) (map[history.TaskHub][]schedule.Start, error) {
 	all := make(map[history.TaskHub][]schedule.Start)
 	for _, hub := range s.hubs {
 		if hub.Name == "" { // no task hub, but the default settings
 			continue
 		}
-		if all[hub.Name], err = s.node.startingSchedules(ctx, hub.Name); err != nil {
+		starts, err := s.node.startingSchedules(ctx, hub.Name)
+		if err != nil {
 			return nil, err
+		}
+		known := make(map[history.Work]bool)
+		for _, start := range starts {
+			work := history.WorkOf(hub.Name, start.Orchestration, start.Version)
+			if _, asked := known[work]; !asked && start.Version != "" {
+				if known[work], err = s.node.knowsVersion(ctx, work); err != nil {
+					return nil, err
+				}
+			}
+			if known[work] {
+				all[hub.Name] = append(all[hub.Name], start)
+			}
 		}
 	}
 	return all, nil
+}
+
+// knowsVersion reports whether a running program or a stored run has the version of an orchestrator.
+func (n *Node) knowsVersion(ctx context.Context, work history.Work) (bool, error) {
+	bound := slices.Concat(n.members.Versions(), n.code.Versions())
+	for _, w := range n.goWorkersOf(work) {
+		if !w.Go.Withdrawn {
+			bound = append(bound, w.Go.Versions...)
+		}
+	}
+	if slices.Contains(bound, work.Name+"@"+work.Version) {
+		return true, nil
+	}
+	for _, err := range (allHubs{n, []TaskHub{{Name: work.Hub}}}).List(ctx, history.Filter{Name: work.Name, Version: work.Version}) {
+		return err == nil, err
+	}
+	return false, nil
 }
 
 func (s allHubs) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {

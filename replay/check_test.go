@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // oneOrder is a cluster with one order, which has begun an activity and has this cause.
@@ -52,6 +53,26 @@ func TestParkedInstances(t *testing.T) {
 		report, err := Check(t.Context(), c.cause, unfit, "order")
 		if err != nil || !strings.Contains(report.String(), c.want) {
 			t.Errorf("parked as %q: want %q: %v\n%v", c.cause.State, c.want, err, report)
+		}
+	}
+}
+
+type countedSchedules struct {
+	oneOrder
+	reads int
+}
+
+func (s *countedSchedules) Schedules(context.Context) (map[history.TaskHub][]schedule.Start, error) {
+	s.reads++
+	return map[history.TaskHub][]schedule.Start{"h": {{Schedule: "nightly", Orchestration: "report", Version: "1"}}}, nil
+}
+
+func TestSchedulesAreReadOnce(t *testing.T) {
+	counted := &countedSchedules{}
+	source := WithSchedules(counted)
+	for range 2 {
+		if report, err := Check(t.Context(), source, reprise.NewRegistry(), "order", "report"); err != nil || report.Schedules != 1 || counted.reads != 1 {
+			t.Errorf("%d reads: %v\n%v", counted.reads, err, report)
 		}
 	}
 }

@@ -17,6 +17,12 @@ import (
 
 func TestPreflightOfHostsSeesSchedules(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
+		binds := func(version string) {
+			w.bind = func(r *reprise.Registry, _ string) {
+				reprise.Bind(r, onTime.Version(version), func(*reprise.Orchestration, scheduled) (reprise.None, error) { return reprise.None{}, nil })
+			}
+		}
+		binds("1")
 		n := w.start("a", 1)
 		w.ready()
 		startsVersion := func(name, version string) {
@@ -26,38 +32,45 @@ func TestPreflightOfHostsSeesSchedules(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		startsVersion("yearly", "1")
-		w.bind = func(r *reprise.Registry, _ string) {
-			reprise.Bind(r, onTime.Version("2"), func(*reprise.Orchestration, scheduled) (reprise.None, error) { return reprise.None{}, nil })
+		trigger := func(name string) {
+			t.Helper()
+			if _, err := w.schedule(n, schedule.Command{Action: schedule.Trigger}, name); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute) // simulated: its run ends or parks, and hosts check again
 		}
+		startsVersion("yearly", "1")
+		startsVersion("ahead", "3") // nobody has that version yet, so it stops no release
+		binds("2")
+		r := reprise.NewRegistry()
+		w.bind(r, "")
+		early := w.goWorker("w", "a", r, func(c *goworker.Config) { c.Preflight = true })
+		time.Sleep(5 * time.Second) // simulated: it checks
+		if log := w.logged(); !strings.Contains(log, "preflight failed, so this worker") {
+			t.Errorf("the worker has passed:\n%s", log)
+		}
+		early.stop()
+
+		// Only a stored run shows that the node had version 1.
+		trigger("yearly")
 		w.configure = func(c *cluster.Config) { c.Program, c.Preflight = "second", true }
 		w.crash("a")
 		n = w.start("a", 1)
 		w.ready()
-		r := reprise.NewRegistry()
-		w.bind(r, "")
-		w.goWorker("w", "a", r, func(c *goworker.Config) { c.Preflight = true })
-		time.Sleep(5 * time.Second) // simulated: both check
+		time.Sleep(5 * time.Second) // simulated: it checks
 		if err := n.Serving(t.Context()); err == nil || !strings.Contains(err.Error(), "a version that a schedule starts") {
 			t.Errorf("the node: %v", err)
 		}
-		if log := w.logged(); !strings.Contains(log, "preflight failed, so this worker") {
-			t.Errorf("the worker has passed:\n%s", log)
-		}
-		startsVersion("yearly", "2")
-		time.Sleep(30 * time.Second) // simulated: both check again
+		trigger("yearly") // its run parks, so withholding the name saves nothing any more
 		w.serving("a")
 
 		// A schedule that is parked already stops no release.
 		startsVersion("broken", "0")
-		if _, err := w.schedule(n, schedule.Command{Action: schedule.Trigger}, "broken"); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute) // simulated: its run parks
-		failures := strings.Count(w.logged(), "preflight failed")
+		trigger("broken")
+		w.logged()
 		w.goWorker("x", "a", r, func(c *goworker.Config) { c.Program, c.Preflight = "third", true })
 		time.Sleep(5 * time.Second) // simulated: it checks
-		if log := w.logged(); strings.Count(log, "preflight failed") != failures {
+		if log := w.logged(); !strings.Contains(log, `"preflight passed" worker=x`) {
 			t.Errorf("the next release has not passed:\n%s", log)
 		}
 	})

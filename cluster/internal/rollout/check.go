@@ -71,7 +71,7 @@ func (c *nameCheck) checkHistories(ctx context.Context, name string) error {
 	}
 	group.Go(func() error {
 		defer close(instances)
-		for in, err := range replay.WithSchedules(c.source).List(ctx, replay.Open(name)) {
+		for in, err := range c.source.List(ctx, replay.Open(name)) {
 			if err != nil {
 				return err
 			}
@@ -133,7 +133,7 @@ func (c *nameCheck) play(ctx context.Context, slot int, in *replay.Instance) (m 
 		events, bytes, first = nil, 0, false
 		return call[workerwire.Misfit](ctx, c.cfg, c.worker, workerwire.CallReplay, piece)
 	}
-	for e, err := range replay.WithSchedules(c.source).History(ctx, *in) {
+	for e, err := range c.source.History(ctx, *in) {
 		if err == nil && e.Body.Kind() == history.KindOrchestratorStarted && (bytes >= pieceBytes || len(events) >= pieceItems) {
 			m, err = send(false)
 		}

@@ -34,6 +34,14 @@ type Source interface {
 	replay.StateSource
 }
 
+// WithSchedules is [replay.WithSchedules]. All names of one round of checks share the result.
+func WithSchedules(s Source) Source {
+	return struct {
+		replay.Source
+		replay.StateSource
+	}{replay.WithSchedules(s), s}
+}
+
 // PreflightConfig is what a [Preflight] needs of its node.
 type PreflightConfig struct {
 	// Workers returns the Go workers of this node, the oldest first. Call calls one of them.
@@ -189,12 +197,12 @@ func (c *releaseCheck) unchecked() []string {
 // checkAll checks the names that need it, once.
 func (c *releaseCheck) checkAll(ctx context.Context) error {
 	var errs []error // one unreadable history must not hold up other names
-	w := &c.copies[c.failures%len(c.copies)]
+	w, source := &c.copies[c.failures%len(c.copies)], WithSchedules(c.cfg.Source(c.hub))
 	for _, name := range c.unchecked() {
 		if c.cfg.Index.RanLast(history.WorkOf(c.hub, name, ""), c.code) { // another node was faster
 			continue
 		}
-		switch found, err := c.guardedCheck(ctx, w, name); {
+		switch found, err := c.guardedCheck(ctx, source, w, name); {
 		case errors.Is(err, leader.ErrEndsProcess):
 			c.verdicts[name] = workerwire.Verdict{Reason: "the check is " + err.Error()}
 		case err != nil:
@@ -208,8 +216,8 @@ func (c *releaseCheck) checkAll(ctx context.Context) error {
 }
 
 // guardedCheck checks a name, unless that has ended the processes of other copies.
-func (c *releaseCheck) guardedCheck(ctx context.Context, w *history.Worker, name string) (*findings, error) {
-	check := &nameCheck{cfg: c.cfg, worker: w, source: c.cfg.Source(c.hub)}
+func (c *releaseCheck) guardedCheck(ctx context.Context, source Source, w *history.Worker, name string) (*findings, error) {
+	check := &nameCheck{cfg: c.cfg, worker: w, source: source}
 	run := crashes.Run{Subject: crashes.Subject{Kind: crashes.Preflight, Name: name, Hub: c.hub}}
 	return &check.found, c.cfg.Guard.OnGoWorker(ctx, w, run, func(bool) crashes.Result {
 		err := check.run(ctx, history.WorkOf(c.hub, name, ""))
