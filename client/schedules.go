@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -49,12 +51,13 @@ func LastResult[In, Out any](ctx context.Context, c *Client, name string, d repr
 }
 
 // lastCompleted finds the run for [LastResult]. Lists begin with the newest, and no run is created before its time.
-// So the search ends at the first run that was created before the best time so far.
+// So the search ends at the first run that was created before the best time so far. After a backfill that is far
+// away, so the schedule answers for all but the newest runs, whose ends it may not know yet.
 func (c *Client) lastCompleted(ctx context.Context, name, orchestrator string) (id history.InstanceID, _ error) {
-	const clockSkew = time.Minute
-	var latest time.Time
+	const clockSkew, newest = time.Minute, 32
+	latest, seen := time.Time{}, 0
 	completed := Filter{Name: orchestrator, Parent: schedule.EntityID(name), Status: []history.Status{history.Completed}}
-	for run, err := range c.List(ctx, completed, WithPageSize(32)) {
+	for run, err := range c.List(ctx, completed, WithPageSize(newest)) {
 		if err != nil {
 			return "", err
 		}
@@ -64,8 +67,35 @@ func (c *Client) lastCompleted(ctx context.Context, name, orchestrator string) (
 		if at := schedule.TimeOf(run.ID, run.Tags); at.After(latest) {
 			id, latest = run.ID, at
 		}
+		if seen++; seen == newest {
+			if known, err := c.rememberedRun(ctx, name, orchestrator); err != nil && !errors.Is(err, ErrNotFound) {
+				return "", err
+			} else if known.Time.After(latest) {
+				return known.Instance, nil
+			} else if known.Instance != "" {
+				break
+			}
+		}
 	}
 	return id, nil
+}
+
+// rememberedRun returns [schedule.State.LastCompleted]. It is zero if the schedule does not track that, or if the run
+// has no result of the orchestrator.
+func (c *Client) rememberedRun(ctx context.Context, name, orchestrator string) (schedule.Run, error) {
+	e, err := c.Entity(ctx, schedule.EntityID(name))
+	var s schedule.State
+	if err == nil && len(e.State) > 0 {
+		err = json.Unmarshal(e.State, &s)
+	}
+	if err != nil || s.Completed.Instance == "" {
+		return schedule.Run{}, err
+	}
+	last := s.LastCompleted()
+	if in, err := c.Status(ctx, last.Instance); err != nil || in.Status != history.Completed || in.Name != orchestrator {
+		return schedule.Run{}, err
+	}
+	return last, nil
 }
 
 // Create creates a schedule. The error is [ErrExists] if one has the name, and [ErrInvalid] if something is

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -79,6 +80,7 @@ func (n *Node) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, err
 				return EntitiesList{}, fmt.Errorf("list entities of partition %d: %w", p.ID, err)
 			}
 			for _, e := range page.Entities {
+				e.State = scheduled.HideSeed(e.Ref.ID, e.State)
 				size += len(e.State) + listItemBytes
 				if len(list.Entities) == limit || len(list.Entities) > 0 && size > listBytes {
 					list.Token = n.formatToken(token{p.ID, req.After})
@@ -143,6 +145,7 @@ func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (hist
 // entityDetail asks the leader for the detail of an entity and, if operations wait, for the causes.
 func (n *Node) entityDetail(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	d, err := route.EntityDetail.Invoke(ctx, n.router, ref)
+	d.State = scheduled.HideSeed(ref.ID, d.State)
 	if err != nil || d.Parked == "" && d.QueueLength == 0 {
 		return d, err
 	}

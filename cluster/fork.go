@@ -41,7 +41,7 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	defer read.give()
 	var again scheduled.Reopening
 	if event, err = n.past(ctx, req, &read, &fork, nil); err == nil {
-		again, err = n.reopening(ctx, req.Instance, req.As)
+		again, err = n.reopening(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
 	}
 	if err == nil {
 		fork.Refusal, fork.Scheduled = n.admission.Check(ctx, req.Instance.Hub), again.Scheduled
@@ -90,11 +90,11 @@ func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Prev
 	}
 	var again scheduled.Reopening
 	if err == nil {
-		again, err = n.reopening(ctx, req.Instance, req.As)
+		again, err = n.reopening(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
 	}
 	switch {
 	case again.Refusal != "":
-		p.Refusal, p.Plan.Objections = preview.Sentences(again.Refusal), []history.Objection{history.ObjectionOverlap}
+		p.Refusal, p.Plan.Objections = preview.Sentences(again.Refusal), []history.Objection{again.Objection}
 	case errors.Is(err, leader.ErrNotForkable), errors.Is(err, leader.ErrExists):
 		p.Refusal = preview.Sentences(err.Error())
 	case err != nil:

@@ -96,7 +96,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 		if c.NewIDs {
 			as = ""
 		}
-		if again, err := n.scheduledRuns().Check(ctx, f.Instance, as); err != nil {
+		if again, err := n.scheduledRuns().Check(ctx, f.Instance, as, false); err != nil {
 			return history.Preview{}, err
 		} else if again.Refusal != "" {
 			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -139,6 +140,7 @@ func (n *Node) Signal(ctx context.Context, req leader.SignalRequest) error {
 // Entity reads an entity. It is linearizable, and waits for no operation.
 func (n *Node) Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error) {
 	e, err := route.Entity.Invoke(ctx, n.router, req)
+	e.State = scheduled.HideSeed(req.Entity.ID, e.State)
 	if len(e.Causes) > 0 {
 		e.Causes, _ = n.entityWithWorkers(req.Entity, e.Causes)
 	}

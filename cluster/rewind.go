@@ -39,11 +39,7 @@ func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) (err error)
 		_, err := route.Rewind.Invoke(ctx, n.router, req)
 		return err
 	}
-	if plan.Refusal != "" {
-		err = send()
-	} else {
-		err = plan.Reopening.Do(ctx, req.Identity, send)
-	}
+	err = plan.Reopening.Do(ctx, req.Identity, send)
 	if errors.Is(err, leader.ErrNotRewindable) && n.layouts.AtLevel(history.EditionLevel) { // jobs store the plan
 		return preview.Refused(err, plan.Plan)
 	}
@@ -166,6 +162,11 @@ func (n *Node) wentOnAbove(ctx context.Context, child leader.Instance) (_ histor
 			return ref.ID, "which has not ended", nil
 		case saga.MayHaveReplaced():
 			return ref.ID, "which has gone on without it", nil
+		}
+		if takesTurns, err := n.scheduledRuns().TakesTurns(ctx, parent); err != nil {
+			return "", "", fmt.Errorf("read the schedule of its parent %q: %w", ref.ID, err)
+		} else if takesTurns {
+			return ref.ID, "whose schedule goes on without it", nil
 		}
 		child = parent
 	}

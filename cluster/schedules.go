@@ -206,12 +206,12 @@ func (n *Node) scheduledRuns() scheduled.Runs {
 }
 
 // reopening returns what the schedule of an instance says if that runs again under the ID as.
-func (n *Node) reopening(ctx context.Context, ref leader.InstanceRef, as history.InstanceID) (scheduled.Reopening, error) {
+func (n *Node) reopening(ctx context.Context, ref leader.InstanceRef, as history.InstanceID, avoidRepeats bool) (scheduled.Reopening, error) {
 	in, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
 	if err != nil {
 		return scheduled.Reopening{}, err
 	}
-	return n.scheduledRuns().Check(ctx, in, as)
+	return n.scheduledRuns().Check(ctx, in, as, avoidRepeats)
 }
 
 // decodeSchedule reads the state of a schedule. Error: [leader.ErrNotFound] if it does not exist.

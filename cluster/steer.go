@@ -67,7 +67,7 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 	if !inPlace {
 		start.Replaces, start.Reuse = "", leader.ReusePolicy{}
 	}
-	again, err := n.reopening(ctx, req.Instance, req.As)
+	again, err := n.reopening(ctx, req.Instance, req.As, false)
 	if err != nil {
 		return leader.StartAnswer{}, err
 	}
@@ -77,14 +77,14 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 			start.Replaces = leader.Run(req.Execution) // so only the repetition of a start succeeds
 		}
 		a, err = n.StartInstance(ctx, start)
+		switch {
+		case again.Refusal != "" && (errors.Is(err, leader.ErrReplaced) || errors.Is(err, leader.ErrNotFound)):
+			err = &scheduleError{again.Refusal, leader.ErrNotEnded}
+		case inPlace && errors.Is(err, leader.ErrExists):
+			err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", leader.ErrNotEnded)
+		}
 		return err
 	})
-	switch {
-	case again.Refusal != "" && (errors.Is(err, leader.ErrReplaced) || errors.Is(err, leader.ErrNotFound)):
-		err = &scheduleError{again.Refusal, leader.ErrNotEnded}
-	case inPlace && errors.Is(err, leader.ErrExists):
-		err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", leader.ErrNotEnded)
-	}
 	return a, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -139,6 +140,7 @@ func TestRetentionSparesTheLastResult(t *testing.T) {
 
 			last := b.after(weeks)
 			b.after(weeks + 1)
+			b.wantStored(last, true)
 			if edition == 2 {
 				_, err := b.c.Purge(t.Context(), last)
 				b.must(err)
@@ -158,6 +160,34 @@ func TestRetentionSparesNothingInEdition1(t *testing.T) {
 		first := b.after(1)
 		b.after(2)
 		b.wantStored(first, false)
+	})
+}
+
+func TestRepairsBillNoDayTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ctx := newWeeklyBills(t, time.Hour, 2), t.Context()
+		b.c = reprisetest.Start(t, b.code(0, "1", reprise.KeepLastResult())).Client() // in later editions, each fork needs the flag
+		failed, last := b.after(2), b.after(3)
+		if dry, err := b.c.Preview(ctx, last, client.Change{Action: history.Restart}); err != nil || !strings.Contains(dry.Refusal, "holds the last result") {
+			t.Errorf("preview of a restart of the last result: %+v, %v", dry, err)
+		}
+		if _, err := b.c.Restart(ctx, last); !errors.Is(err, client.ErrRefused) {
+			t.Errorf("restart of the last result: %v", err)
+		}
+		in, err := b.c.Status(ctx, failed)
+		b.must(err)
+		event := int(in.HistoryEvents - 1)
+		if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionLaterRun) {
+			t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
+		}
+		if _, err := b.c.Fork(ctx, failed, event, "fork"); !errors.Is(err, client.ErrRefused) {
+			t.Errorf("fork of a billed week: %v", err)
+		}
+		_, err = b.c.Restart(ctx, last, client.AsNew("copy"))
+		b.must(err)
+		b.wantEachDayOnce(4, "1")
+		_, err = b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork", Undone: history.Undone("").AllowRepeats()})
+		b.must(err)
 	})
 }
 

@@ -117,10 +117,10 @@ func (st *step) backlogMayStart() bool {
 	return len(st.Running) == 0 && st.Queued == nil
 }
 
-// onlyBackfills reports whether there are runs, and all of them belong to backfills.
-func (st *step) onlyBackfills() bool {
+// onlyDelays reports whether there are runs, and none of them skips a time: all are backfills or reservations.
+func (st *step) onlyDelays() bool {
 	for _, r := range st.Running {
-		if r.Cause != Backfilled {
+		if r.Cause != Backfilled && !r.Reserved() {
 			return false
 		}
 	}

@@ -142,9 +142,9 @@ func (st *step) offer(r Run) {
 	switch {
 	case st.hadAllRuns(): // the schedule has no such time any more
 		st.unclaim(r.Time)
-	case st.missedWait() && st.Spec.Missed != RunAll && !st.mayOverlap() && len(st.Running) > 0 && !st.onlyBackfills():
+	case st.missedWait() && st.Spec.Missed != RunAll && !st.mayOverlap() && len(st.Running) > 0 && !st.onlyDelays():
 		st.overlapBacklog(r)
-	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && (st.onlyBackfills() || st.onlyReserved()):
+	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && st.onlyDelays():
 		st.join(r)
 	default:
 		if why := st.overlap(&r); why != "" {

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -45,7 +46,7 @@ func (st *step) newID(r Run) history.InstanceID {
 	if st.Seed == "" || !r.counts() && !r.neverRan {
 		return st.idFrom(st.Random, r.Time)
 	}
-	id := st.idFrom(sourceOf(st.Seed, r.Time.Unix()), r.Time)
+	id := st.idFrom(sourceOf(cmp.Or(st.standIn, st.Seed), r.Time.Unix()), r.Time)
 	if indexOf(st.Running, id) >= 0 || indexOf(st.Recent, id) >= 0 { // other zone data can give two local times one instant
 		return st.idFrom(st.Random, r.Time)
 	}
@@ -56,8 +57,8 @@ func (st *step) idFrom(from source, t time.Time) history.InstanceID {
 	return history.InstanceID(fmt.Sprintf("%s-%s-%s", st.Spec.Name, t.UTC().Format(idTime), letters(from, endLetters)))
 }
 
-// makeSeed gives a schedule its seed. One of an earlier release takes it from the random IDs that it has, so that a
-// backup without the seed leads to the same one.
+// makeSeed gives a schedule its seed. One of an earlier release may get it only with its next run, so no backup before
+// that run has it. For this step, the random IDs so far stand in. Readers know those, so later steps must not use them.
 func (st *step) makeSeed() {
 	if st.Seed != "" {
 		return
@@ -71,11 +72,7 @@ func (st *step) makeSeed() {
 	for _, a := range st.Answers {
 		ids = append(ids, a.Request)
 	}
-	from := st.Random
-	if len(ids) > 0 {
-		from = sourceOf(strings.Join(ids, "/"), st.Created.UnixNano())
-	}
-	st.Seed = letters(from, seedLetters)
+	st.Seed, st.standIn = letters(st.Random, seedLetters), strings.Join(ids, "/")
 }
 
 type source = interface{ IntN(n int) int }

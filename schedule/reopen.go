@@ -101,6 +101,3 @@ func (st *step) expireReservations() {
 		}
 	}
 }
-
-// onlyReserved reports whether a reservation is all that keeps a time from running. That skips no time.
-func (st *step) onlyReserved() bool { return len(st.Running) == 1 && st.Running[0].Reserved() }

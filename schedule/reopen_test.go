@@ -30,6 +30,16 @@ func TestUnusedReservationOnlyDelays(t *testing.T) {
 	}
 }
 
+func TestUnusedReservationSkipsNoTime(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Cron = "*/3 * * * *" })
+	b.change(Command{Action: Reserve, Run: Run{Instance: "earlier"}})
+	b.until("12:10")
+	for len(b.s.Running) > 0 {
+		b.end(completed)
+	}
+	b.want("12:03 12:06 12:09", "")
+}
+
 func TestReservationOutlastsAnOutage(t *testing.T) {
 	b, run := failedAtTen(t, Cancel)
 	b.change(Command{Action: Reserve, Run: run})
@@ -90,6 +100,18 @@ func TestIDsFollowFromTheSeed(t *testing.T) {
 	old := newBoard(t, func(*Spec) {}).s
 	if a, b := next(old, 1), next(old, 2); a != b || old.Seed != "" {
 		t.Errorf("a schedule from below level 7 with the seed %q has started %s, and after a restore %s", old.Seed, a, b)
+	}
+}
+
+func TestSeedDoesNotFollowFromAnOldState(t *testing.T) {
+	second := func(random uint64) history.InstanceID {
+		b := newBoard(t, func(s *Spec) { s.Overlap = Allow })
+		b.env.Level7, b.env.Random = true, rand.New(rand.NewPCG(random, 0))
+		b.until("12:20")
+		return b.s.Running[1].Instance
+	}
+	if id := second(1); id == second(2) {
+		t.Errorf("a reader of the state can compute %s", id)
 	}
 }
 

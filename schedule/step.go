@@ -62,6 +62,7 @@ type step struct {
 	calendar *Calendar // of Spec; nil if this node cannot make it
 	unknown  error     // why it cannot
 	wakeWas  time.Time // WakeAt before the step; zero if that was to try again after trouble
+	standIn  string    // for the seed, in the step that makes it; see [step.makeSeed]
 	inputs   int       // how many inputs were made
 	bytes    int       // their total size
 	err      error     // why the step cannot go on; [State.do] then drops its changes

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -106,6 +107,10 @@ type State struct {
 	Job      Job
 	Progress Progress
 	After    string // where the next page begins
+	// Held would have overlapped other runs of their schedules. Waited is the sum of the pauses since the last change.
+	// Both need [history.EditionLevel].
+	Held   []history.InstanceID `json:",omitempty"`
+	Waited time.Duration        `json:",omitempty"`
 }
 
 // retried are the options of both activities. A partition can be without a leader for long.
@@ -137,12 +142,14 @@ type changeInput struct {
 	Change history.Change
 	IDs    []history.InstanceID
 	Sent   time.Time // when the requests were first sent
+	GiveUp bool      `json:",omitempty"` // an overlap is a failure
 }
 
 type changed struct {
 	Progress Progress
 	// Late are instances whose requests came too late. They need new ones.
 	Late []history.InstanceID `json:",omitempty"`
+	Held []history.InstanceID `json:",omitempty"` // see [State]
 }
 
 const (
@@ -159,6 +166,8 @@ const (
 	// lateAfter is how old requests may be when they are sent at last. It leaves time to repeat them:
 	// leaders remember answers for ten minutes.
 	lateAfter = 5 * time.Minute
+	// The pause before held instances are tried again doubles up to longestPause. They fail after longestWait.
+	longestPause, longestWait = time.Minute, time.Hour
 )
 
 // Registry returns a registry with the code of jobs.
@@ -173,26 +182,41 @@ func Registry(c Cluster) *reprise.Registry {
 // run changes one page after the other.
 func run(o *reprise.Orchestration, s State) (Progress, error) {
 	for range pagesPerExecution {
-		page, err := look.Call(o, lookInput{s.Job, s.After})
+		left, err := s.next(o)
 		if err != nil {
 			return s.Progress, err
 		}
-		for left := page.IDs; len(left) > 0; {
-			done, err := change.Call(o, changeInput{s.Job.Hub, s.Job.Change, left, o.Now()})
+		for len(left) > 0 {
+			done, err := change.Call(o, changeInput{s.Job.Hub, s.Job.Change, left, o.Now(), s.Waited >= longestWait})
 			if err != nil {
 				return s.Progress, err
 			}
 			s.Progress.add(done.Progress)
-			left = done.Late
+			left, s.Held = done.Late, append(s.Held, done.Held...)
+			if done.Progress.Done > 0 || len(s.Held) == 0 {
+				s.Waited = 0
+			}
 		}
 		if err := o.SetCustomStatus(s.Progress); err != nil {
 			return s.Progress, err
 		}
-		if s.After = page.Next; s.After == "" {
+		if s.After == "" && len(s.Held) == 0 {
 			return s.Progress, nil
 		}
 	}
 	return s.Progress, Orchestration.ContinueAsNew(o, s)
+}
+
+// next takes the instances to change. Held ones come after the last page, or when they fill one.
+func (s *State) next(o *reprise.Orchestration) ([]history.InstanceID, error) {
+	if held := s.Held; len(held) >= pageSize || len(held) > 0 && s.After == "" {
+		pause := min(time.Second+s.Waited, longestPause)
+		s.Held, s.Waited = nil, s.Waited+pause
+		return held, o.Sleep(pause)
+	}
+	page, err := look.Call(o, lookInput{s.Job, s.After})
+	s.After = page.Next
+	return page.IDs, err
 }
 
 func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error) {
@@ -253,6 +277,8 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 			out.Late = append(out.Late, id)
 		case errors.Is(err, ErrAgain) || ctx.Err() != nil:
 			unclear = fmt.Errorf("%s %q: %w", in.Change.Action, id, err)
+		case errors.As(err, new(*scheduled.OverlapError)) && !in.GiveUp:
+			out.Held = append(out.Held, id)
 		default:
 			out.Progress.addFailure(id, err)
 		}
@@ -272,5 +298,6 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 	all.Wait()
 	slices.SortFunc(out.Progress.Failures, strings.Compare)
 	slices.Sort(out.Late)
+	slices.Sort(out.Held)
 	return out, unclear
 }

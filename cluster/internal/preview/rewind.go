@@ -53,7 +53,7 @@ const (
 type RewindPlan struct {
 	history.Preview
 	Found *leader.RewindFindings
-	// Reopening is what its schedule says.
+	// Reopening is what its schedule says. It is zero if the rewind is refused for more than an overlap.
 	Reopening scheduled.Reopening
 	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures guarded runs keep.
 	Reached, KeptFailed []history.InstanceID
@@ -84,12 +84,18 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 		t.plan.Unused = nil // they may apply to the others
 	}
 	stepnames.Shorten(&t.plan.Plan)
+	again := t.out.Reopening
+	if t.out.Refusal != "" {
+		t.out.Reached, t.out.KeptFailed, t.out.Reopening = nil, nil, scheduled.Reopening{}
+	}
+	if again.Objection == history.ObjectionOverlap { // it comes last, because a job waits until it is over
+		t.refuse(again.Refusal, again.Objection)
+	}
 	p := t.out
 	if root.Rewind.Plan != nil { // a leader of release 0.5 makes none
 		p.Plan = &t.plan.Plan
 	}
 	if p.Refusal != "" {
-		p.Reached, p.KeptFailed = nil, nil
 		return p, nil
 	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
@@ -162,13 +168,10 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 }
 
 func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error {
-	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID)
+	r, err := t.from.Schedules.Check(ctx, in, in.Ref.ID, !t.choice.AllowsRepeats())
 	t.out.Reopening, t.out.Found.Scheduled = r, r.Scheduled != nil
-	if r.Refusal != "" {
-		t.refuse(r.Refusal, history.ObjectionOverlap)
-	}
-	if r.Overtaken != "" && !t.choice.AllowsRepeats() {
-		t.refuse(r.Overtaken, history.ObjectionLaterRun)
+	if r.Objection == history.ObjectionLaterRun {
+		t.refuse(r.Refusal, r.Objection)
 	}
 	return err
 }

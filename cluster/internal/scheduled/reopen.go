@@ -17,8 +17,9 @@ import (
 
 // Reopening is what a schedule says to a rewind, a restart or a fork. The zero value is that of a run without one.
 type Reopening struct {
-	// Refusal says which run it would overlap. Overtaken says that a later run may have done its work.
-	Refusal, Overtaken string
+	// Refusal says why the run must not begin. Objection is its code in the plan of a rewind or a fork.
+	Refusal   string
+	Objection history.Objection
 	// Scheduled is nil if the schedule will not hear of the run.
 	Scheduled *contract.Scheduled
 
@@ -28,12 +29,16 @@ type Reopening struct {
 	as    leader.InstanceRef
 }
 
+// OverlapError marks the error of a request that was refused only because another run is open. Jobs then wait, so it
+// needs [history.EditionLevel].
+type OverlapError struct{ error }
+
+func (e *OverlapError) Unwrap() error { return e.error }
+
 // Check looks at the schedule of an instance that is to run again under the ID as. It changes nothing.
-func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.InstanceID) (Reopening, error) {
-	if in.Parent == nil {
-		return Reopening{}, nil
-	}
-	name, ok := schedule.NameOf(in.Parent.Instance)
+// avoidRepeats is for a run that keeps what it has read, such as the last result, unless the operator allows repeats.
+func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.InstanceID, avoidRepeats bool) (Reopening, error) {
+	name, ok := scheduleOf(in)
 	if !ok {
 		return Reopening{}, nil
 	}
@@ -47,18 +52,42 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 		return Reopening{}, nil
 	}
 	r, at := Reopening{runs: rs, name: name, as: leader.InstanceRef{Hub: in.Ref.Hub, ID: as}}, schedule.TimeOf(in.Ref.ID, in.Tags)
-	if other, found := s.Overlapped(as); found {
-		r.refuse(other.Instance)
+	if avoidRepeats && keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow {
+		r.after = new(s.LastCompleted().Instance)
 	}
-	if keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow {
-		if r.after = new(s.LastCompleted().Instance); s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}) {
-			r.Overtaken = fmt.Sprintf("the later run %q of its schedule has completed, and may have done its work; add --allow-repeats if it has not", *r.after)
-		}
+	switch other, overlaps := s.Overlapped(as); {
+	case as == in.Ref.ID && in.Status == history.Completed && needsResult(s, in.Edition, at):
+		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, which the next run may need; restart it under a new ID", name)
+	case r.after != nil && s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}):
+		r.Objection = history.ObjectionLaterRun
+		r.Refusal = fmt.Sprintf("the later run %q of its schedule has completed, and may have done its work; add --allow-repeats if it has not", *r.after)
+	case overlaps:
+		r.refuse(other.Instance)
 	}
 	if rs.AtLevel(history.EditionLevel) {
 		r.Scheduled = &contract.Scheduled{Parent: in.Parent, Time: at}
 	}
 	return r, nil
+}
+
+// TakesTurns reports whether an instance is a run of a schedule whose runs must not overlap.
+func (rs Runs) TakesTurns(ctx context.Context, in leader.Instance) (bool, error) {
+	name, ok := scheduleOf(in)
+	if !ok {
+		return false, nil
+	}
+	s, err := rs.Read(ctx, in.Ref.Hub, name)
+	if errors.Is(err, leader.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && s.Spec.Overlap != schedule.Allow, err
+}
+
+func scheduleOf(in leader.Instance) (string, bool) {
+	if in.Parent == nil {
+		return "", false
+	}
+	return schedule.NameOf(in.Parent.Instance)
 }
 
 // settled reads a schedule. If the run in the way has just ended, it waits until the schedule knows that.
@@ -84,13 +113,25 @@ func (rs Runs) settled(ctx context.Context, hub history.TaskHub, name string, as
 }
 
 func (r *Reopening) refuse(other history.InstanceID) {
+	r.Objection = history.ObjectionOverlap
 	r.Refusal = fmt.Sprintf("it would overlap %q, which its schedule %q does not allow; try again when that run has ended", other, r.name)
 }
 
 // Do calls send while the schedule starts no other run. It also calls it with a Refusal, which it may have set just
 // now: only the leader knows whether it has done an earlier copy of the request.
 func (r *Reopening) Do(ctx context.Context, who leader.RequestIdentity, send func() error) error {
-	if r.Scheduled == nil || r.Refusal != "" {
+	if r.Scheduled == nil {
+		return send()
+	}
+	err := r.whileReserved(ctx, who, send)
+	if err != nil && r.Objection == history.ObjectionOverlap {
+		return &OverlapError{err}
+	}
+	return err
+}
+
+func (r *Reopening) whileReserved(ctx context.Context, who leader.RequestIdentity, send func() error) error {
+	if r.Refusal != "" {
 		return send()
 	}
 	if open, err := r.isOpen(ctx); err != nil {

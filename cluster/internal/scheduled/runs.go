@@ -30,6 +30,11 @@ func keepsLastResult(s *schedule.State, edition int) bool {
 	return edition >= 2 || s.Spec.KeepLastResult
 }
 
+// needsResult reports whether only a purge may remove a completed run. The schedule may not have heard of its end yet.
+func needsResult(s *schedule.State, edition int, at time.Time) bool {
+	return keepsLastResult(s, edition) && !s.LastCompleted().Time.After(at)
+}
+
 // LastResults implements [leader.Config].LastResults.
 func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []contract.CompletedRun) map[history.InstanceID]bool {
 	bySchedule := make(map[string][]contract.CompletedRun)
@@ -47,7 +52,7 @@ func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []contr
 		}
 		failed = cmp.Or(failed, err)
 		for _, r := range runs {
-			needed[r.ID] = err != nil || keepsLastResult(s, r.Edition) && !s.LastCompleted().Time.After(r.Time)
+			needed[r.ID] = err != nil || needsResult(s, r.Edition, r.Time)
 		}
 	}
 	if failed != nil && ctx.Err() == nil {

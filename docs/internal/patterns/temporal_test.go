@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -112,12 +113,30 @@ func TestPortedSubscription(t *testing.T) {
 func TestPortedSchedule(t *testing.T) {
 	exploretest.Run(t, func(x *exploretest.Trial) {
 		temporal.ScheduleExportFunc(x.Registry)
-		reprise.Bind(x.Registry, temporal.ExportRows, func(ctx context.Context, row int) (int, error) {
-			return row + 10, x.Do(ctx, fmt.Sprint(row), fmt.Sprint("from ", row))
+		begin := time.Now().Unix()
+		reprise.Bind(x.Registry, temporal.ExportRows, func(ctx context.Context, p temporal.Period) (none, error) {
+			hours := fmt.Sprint(max(p.From-begin, 0)/3600, " to ", (p.Until-begin)/3600)
+			return none{}, x.Do(ctx, hours, hours)
 		})
 		x.Start(reprisetest.Retention(12 * time.Hour))
-		time.Sleep(48 * time.Hour)
-		x.Sequence(!x.Disturbed(), "from 0", "from 10")
+		time.Sleep(24 * time.Hour)
+		x.Must(x.Client.Schedules().Pause(x.Context(), "nightly", ""))
+		time.Sleep(6 * time.Hour)
+		_, err := x.Client.Schedules().Trigger(x.Context(), "nightly")
+		x.Must(err)
+		time.Sleep(time.Hour)
+		x.Must(x.Client.Schedules().Resume(x.Context(), "nightly")) // hour 26 runs after hour 30
+		time.Sleep(24 * time.Hour)
+		if !x.Disturbed() { // otherwise the next run takes over the hours of a failed one
+			x.Sequence(true, "0 to 2", "2 to 30", "30 to 50")
+		}
+		reached := map[string]bool{"0": true}
+		for _, hours := range x.Effects() {
+			from, until, _ := strings.Cut(hours, " to ")
+			if reached[until] = true; !reached[from] {
+				x.Errorf("the exports leave a gap: %q", x.Effects())
+			}
+		}
 	})
 }
 

@@ -9,23 +9,26 @@ import (
 	"github.com/reprise-run/reprise/client"
 )
 
+// Period has the rows after From, up to Until. Both are in Unix seconds.
+type Period struct{ From, Until int64 }
+
 var (
-	Export     = reprise.NewOrchestrator[reprise.None, int]("export")
-	LastRow    = reprise.NewActivity[reprise.None, int]("export.last-row", reprise.NoEffect())
-	ExportRows = reprise.NewActivity[int, int]("export.rows")
+	Export     = reprise.NewOrchestrator[int64, int64]("export")
+	LastExport = reprise.NewActivity[reprise.None, int64]("export.last", reprise.NoEffect())
+	ExportRows = reprise.NewActivity[Period, reprise.None]("export.rows")
 )
 
 func scheduleExport(r *reprise.Registry) {
-	reprise.Schedule(r, "nightly", Export, reprise.None{}, reprise.Cron("0 2 * * *"))
-	reprise.Bind(r, LastRow, func(ctx context.Context, _ reprise.None) (int, error) {
-		row, _, err := client.LastResult(ctx, client.From(ctx), "nightly", Export) // 0 at first
-		return row, err
+	reprise.Schedule(r, "nightly", Export, 0, reprise.Cron("0 2 * * *"), reprise.InputTemplate("{{.Time.Unix}}"))
+	reprise.Bind(r, LastExport, func(ctx context.Context, _ reprise.None) (int64, error) {
+		from, _, err := client.LastResult(ctx, client.From(ctx), "nightly", Export) // 0 at first
+		return from, err
 	})
-	reprise.Bind(r, Export, func(o *reprise.Orchestration, none reprise.None) (int, error) {
-		row, err := LastRow.Call(o, none)
-		if err != nil {
-			return 0, err
+	reprise.Bind(r, Export, func(o *reprise.Orchestration, until int64) (int64, error) {
+		from, err := LastExport.Call(o, reprise.None{})
+		if err == nil && from < until { // otherwise a later time has run first
+			_, err = ExportRows.Call(o, Period{from, until})
 		}
-		return ExportRows.Call(o, row)
+		return until, err
 	})
 }
