@@ -37,6 +37,7 @@ type call struct {
 	Path    string
 	After   receipt `json:",omitempty"`
 	Time    int64   `json:",omitempty"`
+	Since   int64   `json:",omitempty"` // the last result of a schedule
 	Revised bool    `json:",omitempty"`
 }
 

@@ -20,6 +20,13 @@ const period, billingTime = 2 * lag, 3 * lag / 2
 // billing returns its scheduled time.
 var billing = reprise.NewOrchestrator[dueDate, int64]("billing")
 
+var lastBilled = reprise.NewActivity[string, int64]("billing.last", reprise.Retry(100, lag/10))
+
+func (r *trial) lastBilled(ctx context.Context, program string) (int64, error) {
+	last, _, err := client.LastResult(ctx, r.client, program, billing)
+	return last, err
+}
+
 // dueDate is the input of a scheduled run. Its times are in Unix seconds.
 type dueDate struct {
 	Program     string
@@ -36,6 +43,9 @@ func (c code) bill(o *reprise.Orchestration, due dueDate) (int64, error) {
 	program.scheduled.Store(in.Path, o.InstanceID())
 	c.at(Reached, in.Path)
 	err := report{in.Path: {Release: c.process.release}}.show(o)
+	if err == nil && program.program.has(Accrues) {
+		in.Since, err = lastBilled.Call(o, due.Program)
+	}
 	if err == nil {
 		in.After, err = act.Call(o, in)
 	}
@@ -62,6 +72,12 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 	if o.program.has(CatchesUp) {
 		spec.Missed = schedule.RunAll
 	}
+	if o.program.has(Queued) {
+		spec.Overlap = schedule.Queue
+	}
+	if o.program.has(Accrues, Fork) {
+		keepLastResult(&spec)
+	}
 	if err := o.client.Schedules().Create(ctx, spec); err != nil {
 		return err
 	}
@@ -80,15 +96,46 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 	if o.await() && o.program.has(Belated) {
 		o.repairFailed(ctx, e)
 	}
+	if o.program.has(Accrues) && o.await() {
+		o.restartLastResult(ctx)
+	}
 	o.settle(e, func(j judge) {
-		last, _, err := client.LastResult(ctx, o.client, o.name, billing)
+		last, err := o.lastBilled(ctx, o.name)
 		o.tolerate("last result", err)
 		j.billing(last)
+		if v, over := o.billingIsOver(ctx); over {
+			times := int64(spec.Until.Sub(v.Created.Truncate(period)) / period)
+			if v.Counted+v.SkippedCount < times {
+				j.complain(timeIsDecided, "of %d times, %d have run, and %d were skipped", times, v.Counted, v.SkippedCount)
+			}
+		}
 	})
 	return nil
 }
 
-// repairFailed repairs the service, and rewinds or restarts each run that has failed.
+// billingIsOver reports whether the schedule will start no further run. A command lets it decide all that is due.
+func (o *order) billingIsOver(ctx context.Context) (schedule.View, bool) {
+	ended := time.Now()
+	o.tolerate("resume", o.client.Schedules().Resume(ctx, o.name))
+	v, err := o.client.Schedules().Get(ctx, o.name)
+	o.tolerate("schedule", err)
+	return v, err == nil && ended.After(v.Spec.Until) && v.Waiting == 0 && len(v.Running) == 0
+}
+
+// restartLastResult must be refused. The judge would see the effects.
+func (o *order) restartLastResult(ctx context.Context) {
+	v, over := o.billingIsOver(ctx)
+	last, err := o.lastBilled(ctx, o.name)
+	o.tolerate("last result", err)
+	for _, r := range v.Recent {
+		if over && r.Time.Unix() == last && r.Status == history.Completed.String() {
+			_, err := o.client.Restart(ctx, r.Instance)
+			o.tolerate(fmt.Sprint("restart ", r.Instance), err)
+		}
+	}
+}
+
+// repairFailed repairs the service, and rewinds, restarts or forks each run that has failed.
 func (o *order) repairFailed(ctx context.Context, e *evidence) {
 	_, _, ids := o.ledger.read()
 	for _, id := range ids {
@@ -97,11 +144,23 @@ func (o *order) repairFailed(ctx context.Context, e *evidence) {
 			continue
 		}
 		o.ledger.setLife(1)
-		how := Rewind
-		if o.program.has(Restart) {
+		how, undone := Rewind, choices[Fork]
+		switch as := id + "f"; {
+		case o.program.has(Restart):
 			how = Restart
 			_, err = o.client.Restart(ctx, id)
-		} else {
+		case o.program.has(Fork):
+			if _, err := o.client.Status(ctx, as); err == nil {
+				continue
+			}
+			if how = Fork; !o.program.has(Accrues) {
+				undone = undone.AllowRepeats()
+			}
+			o.enrol(as, nil)
+			err = fork(ctx, o.client, id, int(in.HistoryEvents-1), as, undone)
+		case o.program.has(Accrues):
+			err = o.client.Rewind(ctx, id, "repaired")
+		default:
 			err = rewindWithRepeats(ctx, o.client, id, how) // a later time may have completed
 		}
 		if o.tolerate(fmt.Sprint(how, " ", id), err); err == nil {
@@ -125,6 +184,9 @@ func (j judge) billing(lastResult int64) {
 	for _, f := range j.effects {
 		second := slices.IndexFunc(j.effects, func(g effect) bool { return g.After == f.receipt })
 		if second >= 0 && j.runs[f.instance].Status == history.Completed {
+			if j.program.has(Accrues) && f.Since != newest {
+				j.complain(billedOnce, "%s has billed from %d, and those before it up to %d", f.instance, f.Since, newest)
+			}
 			runs, newest = append(runs, billed{f, j.effects[second].at}), max(newest, f.Time)
 		}
 		if n := count(j.effects, func(g effect) bool { return g.Time == f.Time }); n > 2 {

@@ -172,6 +172,7 @@ const (
 	Racing         Feature = "Racing" // it uses Race instead of First
 	Bursts         Feature = "Bursts"
 	CatchesUp      Feature = "CatchesUp" // the schedule runs all missed times
+	Accrues        Feature = "Accrues"   // each run bills the time since the last result, so nobody allows repeats
 	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
 
@@ -354,7 +355,7 @@ var catalog = []struct {
 	{guarded: true, role: asOption, percent: 20, all: features{Swept}, on: features{Child}},
 
 	{role: asScene, percent: 35, all: features{Billing}},
-	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp, Saves}},
+	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp, Saves, Accrues}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -368,7 +369,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
 	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},
 	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
-	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, CatchesUp, Restart}, nil},
+	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

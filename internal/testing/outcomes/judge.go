@@ -88,6 +88,8 @@ const (
 const (
 	runsTakeTurns Rule = "the runs of a schedule do not overlap, also after a rewind"
 	lastIsLatest  Rule = "the last result is that of the latest scheduled time"
+	billedOnce    Rule = "runs that use the last result cover each period once"
+	timeIsDecided Rule = "a scheduled time runs, or the schedule says why not"
 	attemptStays  Rule = "during a canary, an attempt has the release of its run"
 	releaseStays  Rule = "during a canary, a run stays with its release"
 )

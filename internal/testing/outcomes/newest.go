@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // Only this file and those about guarded rewinds use API that release 0.4 lacks. Replace them to run the package on that release.
@@ -72,6 +73,8 @@ var (
 func expireEntities(ctx context.Context, c *client.Client) error {
 	return c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Entities: entityStay}})
 }
+
+func keepLastResult(s *schedule.Spec) { s.KeepLastResult = true }
 
 func setCanary(ctx context.Context, c *client.Client, r release) error {
 	return c.SetCanary(ctx, history.Canary{Release: string(r), Percent: 50})

@@ -106,6 +106,8 @@ var bugs = []plantedBug{
 
 	{"a rewind overlooks the other runs of its schedule", "cluster/rewind.go",
 		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, n.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
+	{"a rewind or a fork overlooks a newer last result", "cluster/internal/scheduled/reopen.go",
+		"if avoidRepeats &&", "if !BUG && avoidRepeats &&", []Rule{billedOnce}, features{Billing, Accrues}},
 	{"the last result is that of the newest run", "client/schedules.go",
 		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},
 	{"a rewound activity leaves the release of its run", "partition/leader/activities.go",

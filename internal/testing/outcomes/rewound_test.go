@@ -27,3 +27,19 @@ func TestRewindsInSchedulesAndCanaries(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairsOfRunsThatUseTheLastResult(t *testing.T) {
+	var c Case
+	for _, how := range (features{Rewind, Restart, Fork}) {
+		c.Programs = append(c.Programs,
+			Program{Scene: Billing, With: features{Accrues, Belated, how}, Steps: []Step{step(Start), step(Start, Down), step(Start, Backfilled)}},
+			Program{Scene: Billing, With: features{Accrues, Queued, how}, Steps: []Step{step(Start, Down), step(Start, Mended, Early), step(Start)}})
+	}
+	for i := range c.Programs {
+		c.Programs[i].Number = i
+	}
+	for _, edition := range (features{Edition0, Edition2}) { // only edition 0 forks without allowing repeats
+		c.With = features{edition}
+		check(t, c)
+	}
+}

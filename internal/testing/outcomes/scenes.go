@@ -63,6 +63,7 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, transfer, reprise.NoOutput(c.transfer))
 	reprise.Bind(r, rush, reprise.NoOutput(c.rush))
 	reprise.Bind(r, billing, c.bill)
+	reprise.Bind(r, lastBilled, c.trial.lastBilled)
 	reprise.Bind(r, write, c.write)
 	reprise.Bind(r, holder, hold)
 	reprise.Bind(r, courier, func(o *reprise.Orchestration, paths []string) (none, error) {
