@@ -23,7 +23,8 @@ import (
 // refers to the run that accepted the event. With [WithID], that can be a run of another orchestrator.
 //
 // To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. In edition 2, that run also
-// gets the event if the open one completes without taking it, and the handle then gives [ErrReplaced].
+// gets the event if the open one completes without taking it. So the handle's result does not say that the code
+// has taken the event; use [RunAndUpdate] for that.
 // To replace a run with another status deletes its failure, and the events that it has accepted and not handled.
 // Rewind a failed run instead.
 //

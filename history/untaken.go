@@ -21,7 +21,7 @@ type Untaken struct {
 	More int64 `json:"more,omitempty"`
 	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it has not seen it.
 	Skipped string `json:"skipped,omitempty"`
-	// Replaced is set if it came to an earlier run of edition 2, which a start has replaced. Its data is gone.
+	// Replaced is set if it came to an earlier run, which a start has replaced. Its data is gone.
 	Replaced bool `json:"replaced,omitempty"`
 }
 

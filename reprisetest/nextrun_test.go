@@ -213,12 +213,12 @@ func TestUnseenEventMovesOn(t *testing.T) {
 			say(t, c, "2", "b")
 			wantTalks(t, c, "1:a 2:b", 0, 1)
 		},
-		"its sender gets no result of the old run": func(t *testing.T, c *client.Client) {
-			say(t, c, "1", "a")
-			h, err := client.RunAndRaise(t.Context(), c, talkCode, "2", talkSay, "b", reopening...)
+		"the starter still gets its result": func(t *testing.T, c *client.Client) {
+			h, err := client.RunAndRaise(t.Context(), c, talkCode, "1", talkSay, "a", reopening...)
 			wantKinds(t, err, nil)
+			say(t, c, "2", "b")
 			_, err = h.Result(t.Context())
-			wantKinds(t, err, client.ErrReplaced)
+			wantKinds(t, err, nil)
 			wantTalks(t, c, "1:a 2:b", 0, 0)
 		},
 		"into a full queue with newer limits": func(t *testing.T, c *client.Client) {

@@ -89,8 +89,6 @@ type notice struct {
 	custom  bool // the instance has a custom status
 	// began is set if the code ran for the first time, ran if it has run at all.
 	began, ran bool
-	// passedEvents is set if events have moved on. Their senders wait for this run, whose result says nothing of them.
-	passedEvents bool
 }
 
 // measure tells the meters what the notice says. They may be nil.

@@ -479,12 +479,16 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		if err != nil {
 			return err
 		}
+		before := ep.state.open.size()
 		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode}, j.messages); err != nil {
 			return err
 		}
 		ep.forgetOldOutcomes(in, j)
 		if err := ep.delivery.passToNextRun(in, passed); err != nil {
 			return err
+		}
+		if len(passed) > 0 { // if they make the entry too large, no neighbour is blamed
+			ep.state.open.noteTurn(in.ref, ep.state.open.size()-before)
 		}
 	} else if in.record.IsClaiming() {
 		if err := ep.ensureTurn(in); err != nil {

@@ -84,7 +84,7 @@ func (ep *episodes) forNextRun(in *loadedInstance, j *job) (passed []*partition.
 }
 
 // passToNextRun starts the next run with the first of these messages, and gives it all of them, in the entry that ends
-// their run. The newest notice must be that of the end.
+// their run.
 func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxMessage) error {
 	if len(passed) == 0 {
 		return nil
@@ -94,7 +94,6 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 	}
 	start, edition2 := newMessage(dl.now, started), in.record.Edition >= 2
-	end := dl.state.open.notices[len(dl.state.open.notices)-1]
 	started.ReplacesEnded, start.passed = true, true
 	if err := dl.deliverStart(in, started, start); err != nil {
 		return err
@@ -113,7 +112,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 		if update {
 			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
 		} else {
-			end.passedEvents, err = edition2, dl.deliverOrKeep(in, m)
+			err = dl.deliverOrKeep(in, m)
 		}
 		if err != nil {
 			return err

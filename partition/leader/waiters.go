@@ -41,9 +41,6 @@ func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 	if err != nil {
 		return Instance{}, err
 	}
-	if n.passedEvents && req.Ended && req.Run != "" {
-		return Instance{}, ErrReplaced
-	}
 	return rd.describeTold(ctx, status, n)
 }
 

@@ -241,7 +241,7 @@ func (j judge) chat() {
 		case noReceiver.excuses(!s.answered() && (s.Do == Raise || !j.program.reopens())):
 			unsure = append(unsure, s.Path)
 		case staysUntaken.excuses(saves && s.Do == Raise):
-			if j.program.has(RunAndRaise, RunAndUpdate, Purged) { // that status may be gone
+			if j.program.has(Purged) { // that status may be gone
 				unsure = append(unsure, s.Path)
 			} else {
 				missing = append(missing, s.Path)

@@ -137,6 +137,7 @@ func TestMessagesArriveWhileAChatSaves(t *testing.T) {
 		{step(RunAndRaise), step(RunAndUpdate, AtEnd, Repeated)},
 		{step(RunAndRaise, AtEnd), step(RunAndRaise), step(RunAndUpdate), step(RunAndRaise)},
 		{step(Raise), step(Raise, AtEnd)},
+		{step(RunAndRaise), step(Raise, AtEnd), step(RunAndRaise, AfterEnd)},
 		{step(RunAndRaise, AtEnd, Down), step(RunAndUpdate)},
 	} {
 		c.Programs = append(c.Programs, Program{Number: i, Scene: Chat, With: features{Saves}, Steps: steps, Then: []Repair{{Do: Rewind}}})
