@@ -166,7 +166,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		if err != nil {
 			return 0, err
 		}
-		fork.QueueAge, fork.Writer = page.QueueAge, page.Writer
+		fork.QueueAge, fork.Writer, fork.Home = page.QueueAge, page.Writer, page.Home
 		episodes := byEpisode(page.Events)
 		if !next.Stored {
 			for _, episode := range episodes {

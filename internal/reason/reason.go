@@ -64,7 +64,8 @@ func (c Code) EndsWithWorker() bool { return c.row().passes }
 
 // Is reports whether a code is known, or refines it.
 func (c Code) Is(known Code) bool {
-	return c == known || known != "" && c.row().within == known || (c == NoKey || c == UnknownField) && known.row().decodes
+	return c == known || known != "" && c.row().within == known || (c == NoKey || c == UnknownField) && known.row().decodes ||
+		c == KeptForRelease && known == ActivityUnbound
 }
 
 // Or returns the reason if it refines known, and otherwise known.

@@ -181,6 +181,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 		Asked: &j.asked,
 	}
+	j.request.Origin.Home = in.record.Home // a query has no effects, so it may go elsewhere
 	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)
 	ep.launch(in, j)

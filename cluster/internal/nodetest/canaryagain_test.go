@@ -29,8 +29,8 @@ func (s *shop) taxing(name string, edition int, bankIsUp *atomic.Bool) *testGoWo
 		switch mode {
 		case "retries":
 			return saleStep.Call(o, net, reprise.RetryForever(time.Second))
-		case "local":
-			return saleStep.Call(o, net, reprise.RetryForever(time.Second), reprise.Local())
+		case "handler":
+			return saleStep.Call(o, net, byHandler...)
 		case "child":
 			return saleChild.Call(o, net)
 		}
@@ -52,6 +52,7 @@ func (s *shop) forkAfterFirstTurn(ref leader.InstanceRef, via string, edition in
 	s.t.Helper()
 	fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
 	req := cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
+	req.Undone = req.Undone.AllowRepeats()
 	if edition == 2 {
 		req.Event++ // the record of the edition
 	}

@@ -22,7 +22,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				s.taxing("v1", 2, &bankIsUp)
 				s.canary("v2", 100, false)
 				bad := s.taxing("v2", 2, &bankIsUp)
-				all := slices.Concat(s.sales("failed", "", 1), s.sales("parent", "child", 1), s.sales("retries", "retries", 1), s.sales("local", "local", 1))
+				all := slices.Concat(s.sales("failed", "", 1), s.sales("parent", "child", 1), s.sales("retries", "retries", 1), s.sales("handler", "handler", 1))
 				time.Sleep(5 * time.Second) // some retries
 				if way != "end" {
 					s.withdraw("v2", false)
@@ -110,12 +110,13 @@ func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
 		s.taxing("v1", 2, &bankIsUp)
 		s.canary("v2", 100, false)
 		s.taxing("v2", 2, &bankIsUp)
-		ref := s.sales("sale", "local", 1)[0]
+		ref := s.sales("sale", "handler", 1)[0]
 		time.Sleep(5 * time.Second) // some retries
 		s.canary("v2", 0, false)
 		bankIsUp.Store(true)
 		fork := leader.InstanceRef{Hub: ref.Hub, ID: "fork"}
 		req := cluster.ForkRequest{Instance: ref, Event: 9, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032d", 1))}
+		req.Undone = req.Undone.AllowRepeats()
 		if _, err := s.liveNode().Fork(s.within(time.Minute), req); err != nil {
 			t.Fatal(err)
 		}
