@@ -129,6 +129,23 @@ func (r *jobRunner) Page(ctx context.Context, j jobs.Job, after string, limit in
 	return ids, list.Cursor, err
 }
 
+func (r *jobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.InstanceID) (still []history.InstanceID, _ error) {
+	for _, id := range ids {
+		matches := false
+		in, err := r.node.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: j.Hub, ID: id}})
+		if err == nil {
+			matches, err = r.node.trees.Matches(ctx, j.Filter, &in)
+		}
+		if family.UnlessGone(err) != nil {
+			return nil, fmt.Errorf("check whether %q still matches: %w", id, err)
+		}
+		if matches {
+			still = append(still, id)
+		}
+	}
+	return still, nil
+}
+
 // changeTimeout is how long a job waits for one instance, before it tries again.
 const changeTimeout = 30 * time.Second
 

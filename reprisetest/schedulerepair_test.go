@@ -19,6 +19,8 @@ import (
 
 var payslips = reprise.NewOrchestrator[int, int]("payroll.slips")
 
+var failedPayroll = client.Filter{Name: payroll.Name(), Status: []history.Status{history.Failed}}
+
 // failedPayrolls returns at 4:01. Three runs have failed in a child, and the fourth takes its time.
 func failedPayrolls(t *testing.T, edition int, takes time.Duration) (_ payrolls, paid *atomic.Int32) {
 	paid = new(atomic.Int32)
@@ -59,7 +61,6 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 		"with repeats": {2, 2 * time.Minute, "", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()}, 3},
 		"overtaken":    {2, 2 * time.Minute, "", client.Change{Action: history.Rewind}, 0},
 		"slow restart": {2, 35 * time.Minute, "payroll", client.Change{Action: history.Restart}, 3},
-		"gives up":     {1, 10 * time.Hour, "", client.Change{Action: history.Rewind}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,7 +71,7 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 				}
 				p.at(4, 3)
 				p.Crash()
-				p.at(7, 0)
+				time.Sleep(4*c.takes + 5*time.Minute) // simulated
 				job, err := p.Client().Job(t.Context(), id)
 				if err != nil || job.Status != history.Completed || job.Done != c.done || job.Failed != 3-c.done || int64(paid.Load()) != 1+c.done {
 					t.Errorf("%d runs have paid: %+v, %v", paid.Load(), job, err)
@@ -78,6 +79,61 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJobSkipsARunThatWasRepairedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, paid := failedPayrolls(t, 1, 2*time.Minute)
+		var ids []string
+		for range 2 {
+			id, _, err := p.Client().StartJob(t.Context(), failedPayroll, client.Change{Action: history.Restart})
+			if ids = append(ids, id); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second) // simulated
+		}
+		p.at(4, 30)
+		var done int64
+		for _, id := range ids {
+			job, err := p.Client().Job(t.Context(), id)
+			if done += job.Done; err != nil || job.Status != history.Completed || job.Done+job.Skipped != 3 {
+				t.Errorf("%+v, %v", job, err)
+			}
+		}
+		if done != 3 || paid.Load() != 4 {
+			t.Errorf("%d runs were restarted, and %d have paid", done, paid.Load())
+		}
+	})
+}
+
+func TestHeldRunsDoNotStopTheRestOfAJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ctx, begin := reprise.NewRegistry(), t.Context(), time.Now()
+		reprise.Bind(r, payroll, func(o *reprise.Orchestration, _ int) (int, error) {
+			if o.Now().Sub(begin) < 2*time.Minute {
+				return 0, errors.New("the bank is closed")
+			}
+			return 0, o.Sleep(time.Hour)
+		})
+		reprise.Schedule(r, "pay", payroll, 0, reprise.Every(time.Hour))
+		c := reprisetest.Start(t, r).Client()
+		if _, err := client.Execute(ctx, c, payroll, 0, client.WithID("oldest")); err == nil {
+			t.Fatal("the run has not failed")
+		}
+		time.Sleep(5 * time.Second) // simulated: the schedule is declared
+		if _, err := c.Schedules().Backfill(ctx, "pay", begin.Add(-210*time.Hour), begin); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute) // simulated: two pages of runs fail
+		_, matched, err := c.StartJob(ctx, failedPayroll, client.Change{Action: history.Restart}, client.AnyNumber())
+		if err != nil || matched < 210 {
+			t.Fatal(matched, err)
+		}
+		time.Sleep(time.Minute) // simulated
+		if in, err := c.Status(ctx, "oldest"); err != nil || in.Status != history.Running {
+			t.Errorf("the run on the last page: %v, %v", in.Status, err)
+		}
+	})
 }
 
 func TestChildOfAScheduledRunIsNotRewoundAlone(t *testing.T) {

@@ -93,6 +93,12 @@ type Cluster interface {
 	Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error)
 }
 
+// matcher is the part of a [Cluster] that held instances need.
+type matcher interface {
+	// Matching returns those instances that match the filter of a job now.
+	Matching(ctx context.Context, j Job, ids []history.InstanceID) ([]history.InstanceID, error)
+}
+
 // ErrSkipped: the instance is gone, or the change does not fit its status.
 var ErrSkipped = errors.New("the change does not fit the instance any more")
 
@@ -130,6 +136,7 @@ func Activities() []string { return []string{look.Name(), change.Name()} }
 type lookInput struct {
 	Job   Job
 	After string
+	Held  []history.InstanceID `json:",omitempty"` // look at these instead of a page
 }
 
 type found struct {
@@ -167,7 +174,9 @@ const (
 	// leaders remember answers for ten minutes.
 	lateAfter = 5 * time.Minute
 	// The pause before held instances are tried again doubles up to longestPause. They fail after longestWait.
-	longestPause, longestWait = time.Minute, time.Hour
+	longestPause, longestWait = time.Minute, 24 * time.Hour
+	// A job tries heldAtOnce held instances after each pause. With maxHeld, it reads no further page.
+	heldAtOnce, maxHeld = 8, 2000
 )
 
 // Registry returns a registry with the code of jobs.
@@ -193,7 +202,7 @@ func run(o *reprise.Orchestration, s State) (Progress, error) {
 			}
 			s.Progress.add(done.Progress)
 			left, s.Held = done.Late, append(s.Held, done.Held...)
-			if done.Progress.Done > 0 || len(s.Held) == 0 {
+			if done.Progress.Done > 0 {
 				s.Waited = 0
 			}
 		}
@@ -207,20 +216,46 @@ func run(o *reprise.Orchestration, s State) (Progress, error) {
 	return s.Progress, Orchestration.ContinueAsNew(o, s)
 }
 
-// next takes the instances to change. Held ones come after the last page, or when they fill one.
+// next takes the instances to change. Held ones come after the last page, or when there are too many.
 func (s *State) next(o *reprise.Orchestration) ([]history.InstanceID, error) {
-	if held := s.Held; len(held) >= pageSize || len(held) > 0 && s.After == "" {
-		pause := min(time.Second+s.Waited, longestPause)
-		s.Held, s.Waited = nil, s.Waited+pause
-		return held, o.Sleep(pause)
+	if len(s.Held) == 0 {
+		s.Waited = 0
+	} else if s.After == "" || len(s.Held) >= maxHeld {
+		return s.nextHeld(o)
 	}
-	page, err := look.Call(o, lookInput{s.Job, s.After})
+	page, err := look.Call(o, lookInput{Job: s.Job, After: s.After})
 	s.After = page.Next
 	return page.IDs, err
 }
 
+// nextHeld takes held instances after a pause. They must match again: somebody may have repaired them meanwhile.
+func (s *State) nextHeld(o *reprise.Orchestration) ([]history.InstanceID, error) {
+	pause, n := min(time.Second+s.Waited, longestPause), min(len(s.Held), heldAtOnce)
+	if s.Waited += pause; s.Waited >= longestWait {
+		n = len(s.Held)
+	}
+	if err := o.Sleep(pause); err != nil {
+		return nil, err
+	}
+	still, err := look.Call(o, lookInput{Job: s.Job, Held: s.Held[:n]})
+	if err != nil {
+		return nil, err
+	}
+	s.Held = s.Held[n:]
+	s.Progress.Skipped += int64(n - len(still.IDs))
+	return still.IDs, nil
+}
+
 func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error) {
 	if err := checkHub(ctx); err != nil {
+		return page, err
+	}
+	if len(in.Held) > 0 {
+		m, ok := c.(matcher)
+		if !ok {
+			return page, reprise.NonRetryable(errors.New("this cluster cannot check whether an instance still matches"))
+		}
+		page.IDs, err = m.Matching(ctx, in.Job, in.Held)
 		return page, err
 	}
 	if page.IDs, page.Next, err = c.Page(ctx, in.Job, in.After, pageSize); err != nil {

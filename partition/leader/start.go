@@ -103,8 +103,8 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 			return nil
 		}
 	}
-	if in.record == nil && r.Replaces != "" { // a restart of an instance that was purged meanwhile
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+	if in.record == nil && r.Replaces != "" { // a restart of an instance that was purged meanwhile, or that its schedule refuses
+		l.answer(q, StartAnswer{}, ErrNotFound) // not remembered: the schedule may allow a later copy of the request
 		return nil
 	}
 	if r.Refusal != nil {

@@ -79,7 +79,7 @@ func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *leader.Ins
 		return ids, nil
 	}
 	if !matches {
-		matches, err = ts.matches(ctx, job.Filter, in)
+		matches, err = ts.Matches(ctx, job.Filter, in)
 	}
 	if matches {
 		ids, err = job.Reaches(ctx, in.Ref)
@@ -90,8 +90,8 @@ func (ts *Trees) reachedFrom(ctx context.Context, job BulkRewind, in *leader.Ins
 	return ids, err
 }
 
-// matches asks the lists whether an instance fits a filter.
-func (ts *Trees) matches(ctx context.Context, f history.Filter, in *leader.Instance) (bool, error) {
+// Matches asks the lists whether an instance fits a filter.
+func (ts *Trees) Matches(ctx context.Context, f history.Filter, in *leader.Instance) (bool, error) {
 	if !strings.HasPrefix(string(in.Ref.ID), string(f.IDPrefix)) || !f.Created.Contains(in.Created) {
 		return false, nil
 	}
