@@ -92,6 +92,9 @@ func (c *Client) rememberedRun(ctx context.Context, name, orchestrator string) (
 		return schedule.Run{}, err
 	}
 	last := s.LastCompleted()
+	if last.Cause == schedule.Backfilled || last.Cause == schedule.Reopened {
+		return schedule.Run{}, nil // a later time may have run before the schedule began to track that
+	}
 	if in, err := c.Status(ctx, last.Instance); err != nil || in.Status != history.Completed || in.Name != orchestrator {
 		return schedule.Run{}, err
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -213,8 +214,12 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		dry.Plan = plan
 	}
 	episodes, err := point.Episodes(req.Undone)
-	if err != nil {
-		return 0, err
+	if err != nil { // the flag for this objection would also overrule that of a schedule, so name both
+		again, unread := n.scheduledRuns().Check(ctx, in, req.As, !req.Undone.AllowsRepeats())
+		if again.Objection == history.ObjectionLaterRun {
+			plan.Objections, err = append(plan.Objections, again.Objection), fmt.Errorf("%w; also, %s", err, again.Refusal)
+		}
+		return 0, cmp.Or(unread, err)
 	}
 	if unchecked && point.MayLackNotes() {
 		plan.Objections = []history.Objection{history.ObjectionKeepOnly}

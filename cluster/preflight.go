@@ -269,12 +269,12 @@ func (s allHubs) Schedules(ctx context.Context) (map[history.TaskHub][]schedule.
 		known := make(map[history.Work]bool)
 		for _, start := range starts {
 			work := history.WorkOf(hub.Name, start.Orchestration, start.Version)
-			if _, asked := known[work]; !asked && start.Version != "" {
+			if _, asked := known[work]; !asked && !start.HasRun && start.Version != "" {
 				if known[work], err = s.node.knowsVersion(ctx, work); err != nil {
 					return nil, err
 				}
 			}
-			if known[work] {
+			if start.HasRun || known[work] {
 				all[hub.Name] = append(all[hub.Name], start)
 			}
 		}

@@ -164,31 +164,33 @@ func TestRetentionSparesNothingInEdition1(t *testing.T) {
 }
 
 func TestRepairsBillNoDayTwice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, ctx := newWeeklyBills(t, time.Hour, 2), t.Context()
-		b.c = reprisetest.Start(t, b.code(0, "1", reprise.KeepLastResult())).Client() // in later editions, each fork needs the flag
-		failed, last := b.after(2), b.after(3)
-		if dry, err := b.c.Preview(ctx, last, client.Change{Action: history.Restart}); err != nil || !strings.Contains(dry.Refusal, "holds the last result") {
-			t.Errorf("preview of a restart of the last result: %+v, %v", dry, err)
-		}
-		if _, err := b.c.Restart(ctx, last); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("restart of the last result: %v", err)
-		}
-		in, err := b.c.Status(ctx, failed)
-		b.must(err)
-		event := int(in.HistoryEvents - 1)
-		if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionLaterRun) {
-			t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
-		}
-		if _, err := b.c.Fork(ctx, failed, event, "fork"); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("fork of a billed week: %v", err)
-		}
-		_, err = b.c.Restart(ctx, last, client.AsNew("copy"))
-		b.must(err)
-		b.wantEachDayOnce(4, "1")
-		_, err = b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork", Undone: history.Undone("").AllowRepeats()})
-		b.must(err)
-	})
+	for _, edition := range []int{0, 2} { // in edition 2, each fork has an objection of its own
+		synctest.Test(t, func(t *testing.T) {
+			b, ctx := newWeeklyBills(t, time.Hour, 2), t.Context()
+			b.c = reprisetest.Start(t, b.code(edition, "1", reprise.KeepLastResult())).Client()
+			failed, last := b.after(2), b.after(3)
+			if dry, err := b.c.Preview(ctx, last, client.Change{Action: history.Restart}); err != nil || !strings.Contains(dry.Refusal, "holds the last result") {
+				t.Errorf("preview of a restart of the last result: %+v, %v", dry, err)
+			}
+			if _, err := b.c.Restart(ctx, last); !errors.Is(err, client.ErrRefused) {
+				t.Errorf("restart of the last result: %v", err)
+			}
+			in, err := b.c.Status(ctx, failed)
+			b.must(err)
+			event := int(in.HistoryEvents - 1)
+			if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionLaterRun) {
+				t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
+			}
+			if _, err := b.c.Fork(ctx, failed, event, "fork"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {
+				t.Errorf("fork of a billed week: %v", err)
+			}
+			_, err = b.c.Restart(ctx, last, client.AsNew("copy"))
+			b.must(err)
+			b.wantEachDayOnce(4, "1")
+			_, err = b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork", Undone: history.Undone("").AllowRepeats()})
+			b.must(err)
+		})
+	}
 }
 
 // Several nodes never sleep, so a day has only ten seconds here.

@@ -56,6 +56,17 @@ func TestLastResultDoesNotListABackfill(t *testing.T) {
 			t.Fatal(err)
 		}
 		callsFor(begin.Add(-time.Hour))
+
+		// A schedule that is created again knows only its backfill.
+		if newest, err = c.Schedules().Trigger(ctx, "pay"); err != nil {
+			t.Fatal(err)
+		}
+		callsFor(schedule.TimeOf(newest, nil))
+		v, err := c.Schedules().Get(ctx, "pay")
+		if err = errors.Join(err, c.Schedules().Delete(ctx, "pay"), c.Schedules().Replace(ctx, v.Spec)); err != nil {
+			t.Fatal(err)
+		}
+		afterBackfill(35)
 	})
 }
 

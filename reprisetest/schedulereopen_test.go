@@ -86,14 +86,11 @@ func (p payrolls) reopen(way string) (err error) {
 }
 
 func TestNextTimeMeetsAReopenedRun(t *testing.T) {
-	for policy, want := range map[schedule.Overlap]struct {
-		at5Past string
-		last    int
-	}{
-		schedule.Skip:   {"open [1], waiting 0, skipped 1", 1},
-		schedule.Queue:  {"open [1], waiting 1, skipped 0", 2},
-		schedule.Cancel: {"open [2], waiting 0, skipped 0", 2},
-		schedule.Allow:  {"open [2 1], waiting 0, skipped 0", 2},
+	for policy, want := range map[schedule.Overlap]string{
+		schedule.Skip:   "open [1], waiting 1, skipped 0",
+		schedule.Queue:  "open [1], waiting 1, skipped 0",
+		schedule.Cancel: "open [1], waiting 1, skipped 0",
+		schedule.Allow:  "open [2 1], waiting 0, skipped 0",
 	} {
 		for _, way := range waysToReopen {
 			t.Run(string(policy)+"/"+way, func(t *testing.T) {
@@ -112,13 +109,13 @@ func TestNextTimeMeetsAReopenedRun(t *testing.T) {
 						}
 						open = append(open, schedule.TimeOf(in.ID, in.Tags).Hour())
 					}
-					if got := fmt.Sprintf("open %v, waiting %d, skipped %d", open, v.Waiting, v.SkippedCount); got != want.at5Past {
-						t.Errorf("%s, want %s", got, want.at5Past)
+					if got := fmt.Sprintf("open %v, waiting %d, skipped %d", open, v.Waiting, v.SkippedCount); got != want {
+						t.Errorf("%s, want %s", got, want)
 					}
 					if v := p.at(2, 50); len(v.Running) > 0 {
 						t.Errorf("the schedule still waits for %+v", v.Running)
 					}
-					p.wantLastResult(want.last)
+					p.wantLastResult(2)
 				})
 			})
 		}
@@ -171,7 +168,7 @@ func TestReopeningInEdition1(t *testing.T) {
 			t.Errorf("beside the next run, a rewind gives %v, and a copy %v", rewind, copied)
 		}
 		p.at(2, 50)
-		if err := p.reopen("rewind"); err != nil || p.at(3, 5).SkippedCount != 1 {
+		if err := p.reopen("rewind"); err != nil || p.at(3, 5).Waiting != 1 {
 			t.Errorf("%v, %+v", err, p.at(3, 6))
 		}
 	})

@@ -117,10 +117,10 @@ func (st *step) backlogMayStart() bool {
 	return len(st.Running) == 0 && st.Queued == nil
 }
 
-// onlyDelays reports whether there are runs, and none of them skips a time: all are backfills or reservations.
+// onlyDelays reports whether there are runs, and none of them skips a time: all are backfilled, reopened or reserved.
 func (st *step) onlyDelays() bool {
 	for _, r := range st.Running {
-		if r.Cause != Backfilled && !r.Reserved() {
+		if r.Cause != Backfilled && r.Cause != Reopened && !r.Reserved() {
 			return false
 		}
 	}

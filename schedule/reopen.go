@@ -70,14 +70,13 @@ func (s *State) Reopened(env Env, r Run) Effects {
 		if r.Canceled = st.unreserve(r.Instance).Canceled; r.Canceled { // the first request may have come too early
 			st.effects.Cancel = append(st.effects.Cancel, r.Instance)
 		}
-		r.Began, r.Status = st.Now, history.Running.String()
+		r.Began, r.Status, r.Cause = st.Now, history.Running.String(), Reopened
 		if i := indexOf(st.Recent, r.Instance); i < 0 {
 			st.Started++
 		} else {
 			if st.Recent[i].failed() {
 				st.Failed--
 			}
-			r.Cause = st.Recent[i].Cause
 			st.Recent = slices.Delete(st.Recent, i, i+1)
 		}
 		st.Running = append(st.Running, r)

@@ -85,6 +85,25 @@ func TestEarlierTimeOvertakes(t *testing.T) {
 	}
 }
 
+func TestOnlyANewRunShowsThatTheCodeHasRun(t *testing.T) {
+	b, run := failedAtTen(t, Skip)
+	want := func(after string, hasRun bool) {
+		if start, _ := b.s.View(b.env.Now).Start(); start.HasRun != hasRun {
+			t.Errorf("after %s: %+v", after, start)
+		}
+	}
+	b.note(b.s.Reopened(b.env, run))
+	b.end(completed)
+	want("a reopened run", false)
+	b.until("12:21")
+	b.end(completed)
+	want("a new run", true)
+	spec := b.s.Spec
+	spec.Target.Version = "next"
+	b.change(Command{Action: Replace, Spec: &spec})
+	want("a change", false)
+}
+
 func TestIDsFollowFromTheSeed(t *testing.T) {
 	next := func(s State, random uint64) history.InstanceID {
 		env := Env{Now: noon.Add(10 * time.Minute), Random: rand.New(rand.NewPCG(random, 0)), NewCalendar: NewCalendar, Level7: true}

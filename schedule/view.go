@@ -32,12 +32,19 @@ type View struct {
 }
 
 // Start names the code that a schedule needs.
-type Start struct{ Schedule, Orchestration, Version string }
+type Start struct {
+	Schedule, Orchestration, Version string
+	// HasRun says that the schedule remembers a completed run of this code. Retention may have removed that run.
+	HasRun bool
+}
 
 // Start returns what the schedule will start, perhaps after a pause. It returns false if it signals, or has ended.
 func (v View) Start() (Start, bool) {
 	to := v.Spec.Target
-	return Start{v.Spec.Name, to.Orchestration, to.Version}, to.Orchestration != "" && (v.Status != Ended || v.Waiting > 0)
+	hasRun := slices.ContainsFunc(v.Recent, func(r Run) bool { // a reopened run keeps the version that it had
+		return r.Status == history.Completed.String() && r.Began.After(v.Changed) && r.Cause != Reopened
+	})
+	return Start{v.Spec.Name, to.Orchestration, to.Version, hasRun}, to.Orchestration != "" && (v.Status != Ended || v.Waiting > 0)
 }
 
 // The status of a schedule.
@@ -81,6 +88,7 @@ const (
 	Triggered  = "trigger"
 	Backfilled = "backfill"
 	WasMissed  = "missed"
+	Reopened   = "reopened" // by a rewind, a restart or a fork
 )
 
 // SkippedTime is a time at which nothing ran.

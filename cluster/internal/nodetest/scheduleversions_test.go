@@ -12,10 +12,16 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
+	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
 func TestPreflightOfHostsSeesSchedules(t *testing.T) {
+	t.Run("stored run", func(t *testing.T) { preflightSeesSchedules(t, false) })
+	t.Run("purged run", func(t *testing.T) { preflightSeesSchedules(t, true) })
+}
+
+func preflightSeesSchedules(t *testing.T, purge bool) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		binds := func(version string) {
 			w.bind = func(r *reprise.Registry, _ string) {
@@ -32,12 +38,14 @@ func TestPreflightOfHostsSeesSchedules(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		trigger := func(name string) {
+		trigger := func(name string) leader.InstanceRef {
 			t.Helper()
-			if _, err := w.schedule(n, schedule.Command{Action: schedule.Trigger}, name); err != nil {
+			a, err := w.schedule(n, schedule.Command{Action: schedule.Trigger}, name)
+			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute) // simulated: its run ends or parks, and hosts check again
+			return refOf(string(a.Instance))
 		}
 		startsVersion("yearly", "1")
 		startsVersion("ahead", "3") // nobody has that version yet, so it stops no release
@@ -51,8 +59,13 @@ func TestPreflightOfHostsSeesSchedules(t *testing.T) {
 		}
 		early.stop()
 
-		// Only a stored run shows that the node had version 1.
-		trigger("yearly")
+		// Either the stored run or the schedule shows that the node had version 1.
+		if run := trigger("yearly"); !purge {
+			startsVersion("yearly", "3")
+			startsVersion("yearly", "1")
+		} else if _, err := n.Purge(t.Context(), leader.PurgeRequest{Instance: run}, false); err != nil {
+			t.Fatal(err)
+		}
 		w.configure = func(c *cluster.Config) { c.Program, c.Preflight = "second", true }
 		w.crash("a")
 		n = w.start("a", 1)

@@ -135,8 +135,8 @@ func runNote(r schedule.Run) string {
 	switch late := r.Began.Sub(r.Time); {
 	case r.Cause == schedule.Triggered:
 		notes = append(notes, "triggered")
-	case r.Cause == schedule.Backfilled:
-		notes = append(notes, "backfill")
+	case r.Cause == schedule.Backfilled, r.Cause == schedule.Reopened:
+		notes = append(notes, r.Cause)
 	case late >= lateRun:
 		notes = append(notes, "started "+units.Duration(late)+" late")
 	}
