@@ -153,12 +153,14 @@ func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
 }
 
 // ReadmitRelease undoes [Client.WithdrawRelease]. A canary does not get its share back.
+// Unless it is the canary, other releases may then take its runs, too.
 func (c *Client) ReadmitRelease(ctx context.Context, release string) error {
 	return c.withdraw(ctx, c.general("readmit-release", "readmit release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Undo: true})
 }
 
 // MoveRuns withdraws a release, and lets other releases take all its runs. Their calls keep the inputs that it has made,
 // so these must mean the same to the other releases.
+// After a move, runs drop the fields of new messages that only this release declares.
 func (c *Client) MoveRuns(ctx context.Context, release string) error {
 	return c.withdraw(ctx, c.general("move-runs", "move the runs of release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Move: true})
 }

@@ -32,11 +32,12 @@ func (n *Node) withdraw(ctx context.Context, hub history.TaskHub, release string
 	if err := n.layouts.NeedsLevel(history.EditionLevel, "the withdrawal of a release"); err != nil {
 		return err
 	}
-	if meant := fleet.Meant(history.ReleaseName(release), n.connectedReleases(hub)); meant != "" && !undo {
+	name := history.ReleaseName(release)
+	if meant := fleet.Meant(name, n.connectedReleases(hub)); meant != "" && !undo && !n.isWithdrawn(hub, name) {
 		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", leader.ErrInvalid, release, meant)
 	}
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
-		return n.control.AskToWithdraw(ctx, to, cluster, hub, history.ReleaseName(release), undo, move)
+		return n.control.AskToWithdraw(ctx, to, cluster, hub, name, undo, move)
 	})
 }
 

@@ -66,9 +66,10 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 	case "move-runs":
 		p.Verb, change = "Move runs", v.client.MoveRuns
 		p.Consequences[1] = "Other releases take all its runs, also those that you rewind later."
+		p.Consequences = append(p.Consequences, "After a move, runs drop the fields of new messages that only this release declares.")
 	case "readmit":
 		p.Verb, change = "Readmit", v.client.ReadmitRelease
-		p.Consequences = []string{"Its workers get work again. A canary does not get its share back."}
+		p.Consequences = []string{"Its workers get work again. A canary does not get its share back.", "Unless it is the canary, other releases may then take its runs, too."}
 	}
 	p.do = func() (string, error) { return p.Back, change(ctx, v.Get("release")) }
 	return p

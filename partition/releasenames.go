@@ -73,9 +73,9 @@ func (r *Record) noteReleaseNames(t *Turn) error {
 func (r *Record) noteHome(e *history.Episode) {
 	switch {
 	case e.Release == 0: // no code has run
-	case !e.OnGoWorker:
-		r.Home = ""
-	case r.Home != "" || r.Edition >= 2 || history.EditionIn(e.Decided) >= 2:
+	case e.OnGoWorker && (r.Edition >= 2 || history.EditionIn(e.Decided) >= 2):
 		r.Home = e.ReleaseName
+	case !e.OnGoWorker || e.ReleaseName != r.Home: // a child of an earlier edition keeps only its parent's
+		r.Home = ""
 	}
 }

@@ -225,7 +225,7 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 	case a.id.IsEntity():
 		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
 	case c.Kind == history.WaitsForCode:
-		all = append(all, Advice{Text: `If the field is in a new event, and only a bad release declares it, "reprise withdraw" that release. The run then drops the field`})
+		all = append(all, Advice{Text: `If the field is in a new event, and all runs may drop it, give up the release that declares it with "reprise withdraw --move". Its runs then move, so its inputs must mean the same to the other releases`})
 	}
 	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
 }

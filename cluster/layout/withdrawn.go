@@ -33,7 +33,11 @@ func (l *Layout) WithWithdrawn(hub history.TaskHub, release string, withdrawn, m
 	case l.Withdrawn[hub] == nil && len(l.Withdrawn) >= MaxHubs:
 		return nil, fmt.Errorf("%w: %d have withdrawn releases", ErrTooManyHubs, len(l.Withdrawn))
 	case withdrawn:
-		all = append(all[max(len(all)+1-maxWithdrawn, 0):], release)
+		if len(all) >= maxWithdrawn { // if possible, forget one for which no run waits
+			i := max(slices.IndexFunc(all, func(name string) bool { return !l.KeepsRuns(hub, name) }), 0)
+			all = slices.Delete(all, i, i+1)
+		}
+		all = append(all, release)
 	}
 	moved := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		if name == release {

@@ -21,3 +21,16 @@ func TestATaskHubRemembersItsNewestWithdrawals(t *testing.T) {
 		t.Errorf("moved are %v", l.Moved)
 	}
 }
+
+func TestAMovedReleaseIsForgottenFirst(t *testing.T) {
+	l := &Layout{Nodes: []Node{{Name: "n1"}}}
+	for i := range maxWithdrawn + 2 {
+		var err error
+		if l, err = l.WithWithdrawn("shop", fmt.Sprint(i), true, i == 5); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if l.IsWithdrawn("shop", "5") || l.IsWithdrawn("shop", "0") || !l.KeepsRuns("shop", "1") {
+		t.Errorf("withdrawn are %v", l.Withdrawn)
+	}
+}

@@ -3,7 +3,7 @@ package codecs
 // NewFields has the fields of the events and updates that other releases declare unlike the running one. Each map
 // has paths by message; see package fields. It does not change.
 type NewFields struct {
-	// OfAny are those of all known releases that bind the orchestrator, and are not withdrawn.
+	// OfAny are those of all known releases that bind the orchestrator, unless their runs were moved.
 	OfAny map[string][]string `msgpack:",omitempty"`
 	// OfLast are those of the release that has run the last episode.
 	OfLast map[string][]string `msgpack:",omitempty"`

@@ -90,18 +90,44 @@ func otherNames(f reflect.StructField, inJSON string) (names []string) {
 }
 
 // AddNew adds the paths of each message that another release declares unlike the own one. Both are from
-// [Catalog.Describe]. Paths that both have count, too: the own one may have them in a type that the run does not use.
+// [Catalog.Describe]. Nothing says which type of a message has become which, so each type that only one release has is
+// compared with the most similar ones of the other.
 func AddNew(paths map[string][]string, other, own map[string]string) {
 	for message, described := range other {
-		if described == own[message] {
-			continue
-		}
-		for path := range strings.FieldsSeq(described) {
-			if !slices.Contains(paths[message], path) {
+		compare := func(their, our string) {
+			for _, path := range without(extraPaths(their, our), paths[message]) {
 				paths[message] = append(paths[message], path)
 			}
 		}
+		theirs, ours := strings.Split(described, "\n"), strings.Split(own[message], "\n")
+		pairTypes(theirs, ours, compare)
+		pairTypes(ours, theirs, func(our, their string) { compare(their, our) })
 	}
+}
+
+// pairTypes pairs each type that others lack with the most similar of them. It prefers those that have changed, too.
+func pairTypes(types, others []string, pair func(t, other string)) {
+	candidates := without(others, types)
+	if len(candidates) == 0 {
+		candidates = others
+	}
+	for _, t := range without(types, others) {
+		byDistance := make(map[int][]string)
+		for _, c := range candidates {
+			distance := len(extraPaths(t, c)) + len(extraPaths(c, t))
+			byDistance[distance] = append(byDistance[distance], c)
+		}
+		for _, c := range byDistance[slices.Min(slices.Collect(maps.Keys(byDistance)))] {
+			pair(t, c)
+		}
+	}
+}
+
+// extraPaths returns the paths of a type that another one lacks.
+func extraPaths(t, other string) []string { return without(strings.Fields(t), strings.Fields(other)) }
+
+func without(all, some []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
 
 // Only returns the trip of a payload that has nothing but the fields with these paths.

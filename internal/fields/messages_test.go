@@ -89,3 +89,21 @@ func TestAMessageHasTheNamesOfOtherCodecs(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyChangesOfASharedMessageCount(t *testing.T) {
+	const before = ".amount .id\n.id"
+	for name, after := range map[string]string{
+		"the larger type grows":  ".amount .id .reason\n.id",
+		"the smaller type grows": ".amount .id\n.id .reason",
+		"both grow":              ".amount .id .reason\n.id .reason",
+		"a third type":           ".amount .id\n.id\n.id .reason",
+	} {
+		older, newer := map[string]string{"paid": before}, map[string]string{"paid": after}
+		forOlder, forNewer := map[string][]string{}, map[string][]string{}
+		AddNew(forOlder, newer, older)
+		AddNew(forNewer, older, newer)
+		if !slices.Equal(forOlder["paid"], []string{".reason"}) || len(forNewer) > 0 {
+			t.Errorf("%s: the older release must not drop %v, and the newer one %v", name, forOlder, forNewer)
+		}
+	}
+}

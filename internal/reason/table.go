@@ -131,7 +131,7 @@ var table = []row{
 	{code: NoKey, texts: []string{"the payload key is missing"}, person: true,
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 	{code: UnknownField, texts: []string{`*the code would drop the field "%s"`}, title: "%s waits for code that knows a field", person: true, advice: []Advice{
-		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself, unless a canary keeps it with its release: then end the canary"},
+		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself, unless a canary keeps it with its release: then end the canary, if it is good"},
 		{Text: "If the field may be dropped, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
 	}},
 
@@ -147,11 +147,11 @@ var table = []row{
 	{code: NoGoWorker, within: Unbound, texts: []string{"no worker that binds it is connected"}, workers: true, person: true, advice: startGoWorker},
 	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
 	{code: Withdrawn, within: Unbound, texts: []string{"only workers of the withdrawn release %s bind it"}, workers: true, person: true,
-		advice: []Advice{{`Start a worker of another release. Or, if this one is good, take it back with "reprise withdraw --undo"`, "workers"}}},
+		advice: []Advice{{`Start a worker of another release. Or, if this one is good, take it back with "reprise withdraw --undo". Unless it is the canary, other releases may then take its runs, too`, "workers"}}},
 	{code: KeptForRelease, within: Unbound, title: "%s waits for a canary or a withdrawn release", workers: true, person: true,
 		texts: []string{"*it belongs to release %s, which is withdrawn or away; another release may misread its inputs"}, advice: []Advice{
-			{`To finish it on {subject}, run workers of that release. If it is withdrawn, take it back with "reprise withdraw --undo"`, "workers"},
-			{Text: `Or, if its inputs mean the same to the other releases, give them all runs of {subject} with "reprise withdraw --move"`},
+			{`To finish it on {subject}, run workers of that release. If it is withdrawn, first finish any other canary, then make {subject} the canary with a share of 0, and only then use "reprise withdraw --undo"`, "workers"},
+			{Text: `Or, if its inputs mean the same to the other releases, give them all runs of {subject} with "reprise withdraw --move". After a move, runs drop the fields of new messages that only this release declares`},
 		}},
 	{code: OtherVersions, within: Unbound, texts: []string{"the connected workers bind only other versions: %s"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker that binds {work}, such as one of the release that started the instance", "workers"}}},

@@ -116,12 +116,16 @@ func (ac *activities) callerIn(in *loadedInstance, e *history.Episode) uint64 {
 }
 
 // callerOf returns the release to which a new activity belongs; 0: its input decides. A call has none of its own if a
-// rewind, a guard or a fork has made it. It then goes where its run is.
+// rewind, a guard or a fork has made it. In edition 2, or during a canary, it then goes where its run is.
 func (ac *activities) callerOf(a *attempt) uint64 {
-	if in := a.instance; a.row.Caller() == 0 && in.record.Writer != 0 && ac.cfg.NeedsCaller != nil && ac.cfg.NeedsCaller(in.ref.Hub, a.row.Name) {
+	in := a.instance
+	if a.row.Caller() != 0 || in.record.Writer == 0 || ac.cfg.NeedsCaller == nil || !ac.cfg.NeedsCaller(in.ref.Hub, a.row.Name) {
+		return a.row.Caller()
+	}
+	if in.record.Edition >= 2 || ac.cfg.Hub(in.ref.Hub).Canary.IsSet() {
 		return in.record.Writer
 	}
-	return a.row.Caller()
+	return 0
 }
 
 // newAttempt returns a pending activity without adding it to its instance.

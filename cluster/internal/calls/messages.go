@@ -15,7 +15,7 @@ type reader struct {
 }
 
 // NewFields returns the fields of messages that a release must not drop in a run; nil if there are none. Releases that
-// have gone count, too: messages outlast a rollback. One that is withdrawn counts only for what it has read.
+// have gone count, too: messages outlast a rollback. One whose runs were moved counts only for what it has read.
 func (r *Router) NewFields(run rollout.Run, release uint64) *codecs.NewFields {
 	x := r.index.Load()
 	if !x.withMessages[run.Work.Name] {
@@ -39,7 +39,7 @@ func (x *index) newFieldsFor(r reader) *codecs.NewFields {
 		if c.isProgramOf(x.byID[r.release]) || c.Hub != "" && c.Hub != r.hub || !c.binds(r.orchestrator) {
 			continue
 		}
-		if !c.withdrawn {
+		if !c.moved {
 			fields.AddNew(n.OfAny, c.Inputs.Messages, own.Messages)
 		}
 		if c.id == r.last || r.last == 0 {

@@ -19,9 +19,10 @@ func TestWhichFieldsOfMessagesAreNew(t *testing.T) {
 		change func(other *code)
 		want   []string
 	}{
-		"another release":  {func(*code) {}, []string{".cents", ".discount"}},
-		"on a node":        {func(c *code) { c.Hub = "" }, []string{".cents", ".discount"}},
-		"gone for long":    {func(c *code) { c.retired = true }, []string{".cents", ".discount"}},
+		"another release":  {func(*code) {}, []string{".discount"}},
+		"on a node":        {func(c *code) { c.Hub = "" }, []string{".discount"}},
+		"gone for long":    {func(c *code) { c.retired = true }, []string{".discount"}},
+		"withdrawn":        {func(c *code) { c.withdrawn = true }, []string{".discount"}},
 		"the same fields":  {func(c *code) { c.Inputs.Messages["paid"] = ".cents" }, nil},
 		"the same release": {func(c *code) { c.Release = "v1" }, nil},
 		"another task hub": {func(c *code) { c.Hub = "bank" }, nil},

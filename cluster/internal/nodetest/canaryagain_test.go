@@ -29,6 +29,8 @@ func (s *shop) taxing(name string, edition int, bankIsUp *atomic.Bool) *testGoWo
 		switch mode {
 		case "retries":
 			return saleStep.Call(o, net, reprise.RetryForever(time.Second))
+		case "local":
+			return saleStep.Call(o, net, reprise.RetryForever(time.Second), reprise.Local())
 		case "handler":
 			return saleStep.Call(o, net, byHandler...)
 		case "child":

@@ -3,14 +3,19 @@
 package nodetest
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -23,6 +28,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				s.canary("v2", 100, false)
 				bad := s.taxing("v2", 2, &bankIsUp)
 				all := slices.Concat(s.sales("failed", "", 1), s.sales("parent", "child", 1), s.sales("retries", "retries", 1), s.sales("handler", "handler", 1))
+				local := s.sales("local", "local", 1)
 				time.Sleep(5 * time.Second) // some retries
 				if way != "end" {
 					s.withdraw("v2", false)
@@ -40,8 +46,8 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				s.start("n2", 3)
 				s.ready()
 				time.Sleep(70 * time.Second) // the release is gone
-				for _, ref := range all {
-					s.whySays(ref, "belongs to release v2", "--move", "--undo")
+				for _, ref := range slices.Concat(all, local) {
+					s.whySays(ref, "belongs to release v2", "--move", "make v2 the canary with a share of 0", "--undo")
 				}
 				s.nowSays("belongs to release v2")
 				s.wantOutcome("1200", s.sales("new", "child", 1)...)
@@ -54,40 +60,131 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 					s.taxing("v2", 2, &bankIsUp)
 					want = "1200"
 				case "move":
-					if err := s.liveNode().MoveRuns(s.within(time.Minute), "default", "v2"); err != nil {
-						t.Fatal(err)
-					}
+					s.moveRuns("v2")
 				case "end":
 					s.canary("", 0, false)
 				}
 				s.allComplete(10*time.Second, all[2:]...)
 				s.wantOutcome(want, all...)
+				s.wantOutcome("1200", local...) // the release that runs it also makes its input
 			})
 		})
 	}
 }
 
-func TestARewoundCallPrefersItsReleaseAfterTheCanary(t *testing.T) {
-	for _, edition := range []int{1, 2} {
-		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
-			withShop(t, func(t *testing.T, s *shop) {
-				var bankIsUp atomic.Bool
-				s.taxing("v1", edition, &bankIsUp)
-				s.canary("v2", 50, false)
-				s.taxing("v2", edition, &bankIsUp)
-				all := s.sales("sale", "", 12)
-				settleWork()
-				s.canary("", 0, false)
-				bankIsUp.Store(true)
-				for _, ref := range all {
-					if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
-						t.Fatal(err)
-					}
-				}
-				s.wantOutcome("1200", all...)
-			})
-		})
+func (s *shop) rewindEach(refs ...leader.InstanceRef) {
+	s.t.Helper()
+	for _, ref := range refs {
+		if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+			s.t.Fatal(err)
+		}
 	}
+	settleWork()
+}
+
+func (s *shop) deploy(release string, r *reprise.Registry) *testGoWorker {
+	defer settleWork()
+	return s.goWorker(release, "n1", r, func(c *goworker.Config) { c.Program = release })
+}
+
+func TestARewoundCallPrefersItsReleaseAfterTheCanary(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var bankIsUp atomic.Bool
+		s.taxing("v1", 2, &bankIsUp)
+		s.canary("v2", 50, false)
+		s.taxing("v2", 2, &bankIsUp)
+		all := s.sales("sale", "", 12)
+		settleWork()
+		s.canary("", 0, false)
+		bankIsUp.Store(true)
+		s.rewindEach(all...)
+		s.wantOutcome("1200", all...)
+	})
+}
+
+// chargingFare returns code of edition 0 that charges a fare at once, and looks at the outcome after "pay".
+func chargingFare[F interface{ total() int }](f F, bankIsUp *atomic.Bool) *reprise.Registry {
+	r, charge := reprise.NewRegistry(), reprise.NewActivity[F, string]("fare.charge")
+	reprise.Bind(r, sale, func(o *reprise.Orchestration, _ string) (string, error) {
+		charged := charge.Start(o, f)
+		_, unpaid := salePay.Await(o)
+		total, err := charged.Await(o)
+		return total, cmp.Or(err, unpaid)
+	})
+	reprise.Bind(r, charge, func(_ context.Context, f F) (string, error) {
+		if !bankIsUp.Load() {
+			return "", errors.New("the bank is down")
+		}
+		return fmt.Sprint(f.total()), nil
+	})
+	return r
+}
+
+func TestTheInputRoutesARewoundCallOfAnEarlierEdition(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var bankIsUp atomic.Bool
+		newer := s.deploy("v2", chargingFare(reducedFare{100, 30}, &bankIsUp))
+		all := s.sales("sale", "", 1)
+		settleWork()
+		newer.stop()
+		s.deploy("v1", chargingFare(fare{100}, &bankIsUp))
+		s.pay(all...)
+		settleWork()
+		s.deploy("v2", chargingFare(reducedFare{100, 30}, &bankIsUp))
+		bankIsUp.Store(true)
+		s.rewindEach(all...)
+		s.wantOutcome("70", all...)
+	})
+}
+
+func TestARewoundChildReachesTheRepairOfItsPanic(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var bankIsUp atomic.Bool
+		deploy := func(release string) {
+			r := reprise.NewRegistry(reprise.Edition(2))
+			reprise.Bind(r, sale, func(o *reprise.Orchestration, _ string) (string, error) { return saleChild.Call(o, 0) })
+			reprise.Bind(r, saleChild, func(o *reprise.Orchestration, _ int) (string, error) {
+				_, err := saleStep.Call(o, 0)
+				if err == nil && release == "v1" {
+					panic("broken")
+				}
+				return release, err
+			})
+			reprise.Bind(r, saleStep, func(context.Context, int) (string, error) {
+				if !bankIsUp.Load() {
+					return "", errors.New("the bank is down")
+				}
+				return "", nil
+			})
+			s.deploy(release, r)
+		}
+		deploy("v1")
+		all := s.sales("sale", "", 1)
+		settleWork()
+		bankIsUp.Store(true)
+		s.rewindEach(all...)
+		deploy("v2")
+		s.wantOutcome("v2", all...)
+	})
+}
+
+func TestAChildInAServiceOfAnEarlierEditionIsNotKept(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		parents := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(parents, sale, func(o *reprise.Orchestration, _ string) (string, error) { return saleChild.Call(o, 0) })
+		deploy := func(release string) {
+			r := reprise.NewRegistry()
+			reprise.Bind(r, saleChild, func(o *reprise.Orchestration, _ int) (string, error) { return release, o.Sleep(20 * time.Second) })
+			s.deploy(release, r)
+		}
+		s.deploy("shop", parents)
+		deploy("v2")
+		all := s.sales("sale", "", 1)
+		settleWork()
+		s.withdraw("v2", false)
+		deploy("v1")
+		s.wantOutcome("v1", all...)
+	})
 }
 
 func TestAForkOfAnEarlierEditionLeavesTheCanary(t *testing.T) {

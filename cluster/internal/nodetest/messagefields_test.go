@@ -170,7 +170,7 @@ func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
 		s.wantOutcome("100", early) // it has never had the discount
 		pass(6 * time.Minute)
 		s.wantWaitForDiscount(rides...)
-		s.withdraw("v2", false) // it has read the discounts
+		s.moveRuns("v2") // it has read the discounts
 		s.wantWaitForDiscount(rides...)
 
 		s.rideWorker("v3", 2, bindRide[fullFare])
@@ -211,6 +211,8 @@ func TestABadCanaryWithANewFieldStopsAndIsWithdrawn(t *testing.T) {
 		s.wantStopped(true)
 		s.wantWaitForDiscount(old)
 		s.withdraw("v2", false)
+		s.wantWaitForDiscount(old)
+		s.moveRuns("v2")
 		s.wantOutcome("100", old)
 	})
 }

@@ -20,6 +20,29 @@ func (s *shop) withdraw(release string, undo bool) {
 	settleWork()
 }
 
+func (s *shop) moveRuns(release string) {
+	s.t.Helper()
+	if err := s.liveNode().MoveRuns(s.within(time.Minute), "default", release); err != nil {
+		s.t.Fatal(err)
+	}
+	settleWork()
+}
+
+func TestTheRunsOfAWithdrawnReleaseMoveToOneWithASimilarName(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var bankIsUp atomic.Bool
+		bad := s.taxing("20270102", 2, &bankIsUp)
+		open := s.sales("open", "retries", 1)
+		settleWork()
+		s.withdraw("20270102", false)
+		bad.stop()
+		bankIsUp.Store(true)
+		s.taxing("20270102a", 2, &bankIsUp)
+		s.moveRuns("20270102")
+		s.wantOutcome("1200", open...)
+	})
+}
+
 func TestAWithdrawnReleaseMakesRoomAtOnce(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		set := func(c history.Canary) error { return s.liveNode().SetCanary(s.within(time.Minute), "default", c) }

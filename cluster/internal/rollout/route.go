@@ -51,6 +51,15 @@ func InputOf(types map[string]string, work history.Work) string {
 	return types[work.Name]
 }
 
+// keeps reports whether a release gets all of an input whose type is described as by [InputOf].
+func (h Host) keeps(work history.Work, sent string) bool {
+	if own := InputOf(h.Inputs, work); own != sent {
+		fit, _ := fields.Read(own).Takes(fields.Read(sent))
+		return fit == fields.Keeps
+	}
+	return true
+}
+
 // Run is an orchestration or an entity that needs code. Of an entity, only the work counts.
 type Run struct {
 	Work     history.Work
@@ -132,9 +141,10 @@ func (x *Index) routeHome(r Run) *Route {
 		return waitBecause(reason.KeptForRelease.With(r.Home))
 	case len(own) == 0:
 		return nil
-	case !kept && r.Caller == 0:
-		return &Route{First: ids(own), Second: ids(others)}
-	case kept && r.Begun:
+	case !kept:
+		keeping, dropping := split(others, func(h Host) bool { return r.Caller == 0 || h.keeps(r.Work, InputOf(own[0].Inputs, r.Work)) })
+		return &Route{First: ids(own), Second: ids(keeping), Last: ids(dropping)}
+	case r.Begun:
 		return &Route{First: ids(own)}
 	default: // a child: its home may lack its version, and the others may drop a field
 		return &Route{First: ids(own), Last: ids(others)}
@@ -160,13 +170,7 @@ func (x *Index) routeOfChild(r Run) *Route {
 		return x.awaitNews(r)
 	}
 	here, others := split(present, func(h Host) bool { return h.ID == home })
-	keeping, dropping := split(others, func(h Host) bool {
-		if own := InputOf(h.Inputs, r.Work); own != sent {
-			fit, _ := fields.Read(own).Takes(fields.Read(sent))
-			return fit == fields.Keeps
-		}
-		return true
-	})
+	keeping, dropping := split(others, func(h Host) bool { return h.keeps(r.Work, sent) })
 	switch {
 	case len(others) == 0:
 		return nil

@@ -24,7 +24,10 @@ If it is the canary, it loses its share, and you can end or replace it at once.
 
 Its runs of edition 2 wait, also after a rewind, until you use --move or --undo.
 Runs of earlier editions move at once. A call that moves keeps its input, so that
-must mean the same to the other releases.`,
+must mean the same to the other releases.
+
+After a move, runs drop the fields of new messages that only this release declares.
+After --undo, other releases may take its runs, too, unless it is the canary.`,
 		Example: "  reprise withdraw v2\n  reprise withdraw v2 --move\n  reprise withdraw v2 --undo",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || history.ReleaseName(args[0]) == "" {
