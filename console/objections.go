@@ -24,7 +24,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionTooLarge:    "The rewind exceeds a limit. The run's own rewind dialog says which.",
 	history.ObjectionDisplaced:   "The run's queue would not take it back.",
 	history.ObjectionOverlap:     "Another run of its schedule has not ended. Try again when it has.",
-	history.ObjectionLaterRun:    "A later run of its schedule has completed, and may have done its work. Check that before you allow repeats. If this run uses the last result, restart it instead.",
+	history.ObjectionLaterRun:    "Another run of its schedule has completed since, and may have done its work. Check that before you allow repeats. If this run uses the last result, restart it instead.",
 	history.ObjectionFrom:        "The run cannot go back to the chosen step. Choose one failed step or expired wait.",
 	history.ObjectionOldWorker:   "A Go worker of release 0.5 could not guard this rewind. Upgrade the workers first.",
 }

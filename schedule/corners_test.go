@@ -214,3 +214,13 @@ func TestRefusedTriggerNamesTheRun(t *testing.T) {
 		t.Errorf("%+v", a)
 	}
 }
+
+func TestAllRunsTimesThatAreLessThanAMinuteLate(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Cron, s.Missed = "*/20 * * * * *", RunAll })
+	b.env.Now = noon.Add(time.Minute) // the wake-up comes late
+	b.until("12:01")
+	for len(b.s.Running) > 0 {
+		b.end(completed)
+	}
+	b.want("12:00 12:00 12:01", "")
+}

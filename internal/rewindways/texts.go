@@ -17,7 +17,7 @@ var risks = map[history.Objection]string{
 	history.ObjectionChildGone:   "The purged sub-orchestration repeats all that it has done, so that must do no harm",
 	history.ObjectionInterrupted: "Steps from before the last rewind may act twice, so that must do no harm",
 	history.ObjectionStreams:     "Activities run again, and write their items twice, so that must do no harm",
-	history.ObjectionLaterRun:    "Check first that no later run of its schedule has done its work, as one that uses the last result does",
+	history.ObjectionLaterRun:    "Check first that no other run of its schedule has done its work since, as one that uses the last result does",
 	history.ObjectionUnguarded:   "Without a guard, check first that no step would act twice",
 }
 
@@ -112,7 +112,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionTooLarge:    "the history is too large",
 	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",
 	history.ObjectionOverlap:     "another run of its schedule has not ended",
-	history.ObjectionLaterRun:    "a later run of its schedule has completed, and may have done its work",
+	history.ObjectionLaterRun:    "another run of its schedule has completed since, and may have done its work",
 	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
 	history.ObjectionOldWorker:   "a Go worker of release 0.5 could not guard it",
 }

@@ -60,7 +60,7 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, which the next run may need; restart it under a new ID", name)
 	case r.after != nil && s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}):
 		r.Objection = history.ObjectionLaterRun
-		r.Refusal = fmt.Sprintf("the later run %q of its schedule has completed, and may have done its work; "+
+		r.Refusal = fmt.Sprintf("the run %q of its schedule has completed since, and may have done its work; "+
 			"restart this run if it uses the last result, or else add --allow-repeats if its work is still to do", *r.after)
 	case overlaps:
 		r.refuse(other.Instance)
