@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -173,15 +174,49 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
 		old := n.layouts.Hub(hub).Canary
 		takesWork := func(w history.Worker) bool { return w.Go != nil && old.Has(w.Go) && !w.Go.Stopping }
+		ends := old.IsSet() && old.Release != c.Release && !n.isWithdrawn(hub, old.Release)
+		hasWorkers := slices.ContainsFunc(n.directory.Workers(hub), takesWork)
+		if ends && !hasWorkers {
+			if err := n.refuseOrphans(ctx, hub, old.Release); err != nil {
+				return err
+			}
+		}
 		switch wait := n.goIndex.MayReturn(hub, old.Release); {
-		case !old.IsSet() || old.Percent > 0 || old.Release == c.Release || n.isWithdrawn(hub, old.Release):
-		case slices.ContainsFunc(n.directory.Workers(hub), takesWork):
+		case !ends || old.Percent > 0:
+		case hasWorkers:
 			return fmt.Errorf(`the workers of the canary %q would get new runs again; stop them first, or use "reprise withdraw"`, old.Release)
 		case wait > 0:
 			return fmt.Errorf(`the workers of the canary %q may restart and get new runs again; use "reprise withdraw", or keep them off and try again in %v`, old.Release, wait.Truncate(time.Second)+time.Second)
 		}
 		return n.control.AskToSetCanary(ctx, to, cluster, hub, c)
 	})
+}
+
+// orphanPages bounds the search of [Node.refuseOrphans], which begins with the newest runs.
+const orphanPages = 10
+
+// refuseOrphans returns an error if a canary has unfinished runs of edition 2. Without the canary and its workers, other
+// releases would take them unasked.
+func (n *Node) refuseOrphans(ctx context.Context, hub history.TaskHub, release string) error {
+	unfinished := []history.Status{history.Pending, history.Running, history.Suspended, history.Failed}
+	q := InstancesQuery{Hub: hub, Filter: history.Filter{Release: release, Status: unfinished}, Limit: 100}
+	for range orphanPages {
+		list, err := n.Instances(ctx, q)
+		if errors.Is(err, ErrNeedsUpgrade) { // so no run has edition 2
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("look for the runs of the canary %q: %w", release, err)
+		}
+		for _, in := range list.Instances {
+			if in.Edition >= 2 {
+				return fmt.Errorf(`other releases would take the runs of the canary %q, such as %q, and may misread their inputs; use "reprise withdraw" first`, release, in.Ref.ID)
+			}
+		}
+		if q.Cursor = list.Cursor; len(q.Cursor) == 0 {
+			break
+		}
+	}
+	return nil
 }
 
 func checkHubOfWorkers(hub history.TaskHub) error {

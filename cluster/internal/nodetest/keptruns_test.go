@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,6 +63,11 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				case "move":
 					s.moveRuns("v2")
 				case "end":
+					err := s.liveNode().SetCanary(s.within(time.Minute), "default", history.Canary{})
+					if err == nil || !strings.Contains(err.Error(), "would take the runs") {
+						t.Fatalf("the end of a canary without workers: %v", err)
+					}
+					s.moveRuns("v2")
 					s.canary("", 0, false)
 				}
 				s.allComplete(10*time.Second, all[2:]...)

@@ -239,7 +239,7 @@ func Troubles(c history.Canary, connected []string) []history.Trouble {
 	}
 	return []history.Trouble{{
 		Kind: history.TroubleCanary, Title: fmt.Sprintf("the canary %s has stopped itself", c.Release), Name: c.Release, Count: 1, Oldest: c.Stopped,
-		Detail: c.Why + ". Withdraw it or stop its workers, then end or replace the canary.",
+		Detail: c.Why + ". Once it is withdrawn, end or replace the canary.",
 	}}
 }
 
