@@ -243,6 +243,7 @@ func TestYearOfWeeklyBilling(t *testing.T) {
 		stopV3 := canary("v3") // it is taken back
 		failed = b.after(31)
 		stopV3()
+		b.must(b.c.WithdrawRelease(ctx, "v3"))
 		b.must(b.c.EndCanary(ctx))
 		_, err := b.c.Restart(ctx, failed)
 		b.must(err)

@@ -89,7 +89,7 @@ func TestNextTimeMeetsAReopenedRun(t *testing.T) {
 	for policy, want := range map[schedule.Overlap]string{
 		schedule.Skip:   "open [1], waiting 1, skipped 0",
 		schedule.Queue:  "open [1], waiting 1, skipped 0",
-		schedule.Cancel: "open [1], waiting 1, skipped 0",
+		schedule.Cancel: "open [2], waiting 0, skipped 0",
 		schedule.Allow:  "open [2 1], waiting 0, skipped 0",
 	} {
 		for _, way := range waysToReopen {

@@ -118,9 +118,10 @@ func (st *step) backlogMayStart() bool {
 }
 
 // onlyDelays reports whether there are runs, and none of them skips a time: all are backfilled, reopened or reserved.
+// With [Cancel], a reopened run may not end by itself.
 func (st *step) onlyDelays() bool {
 	for _, r := range st.Running {
-		if r.Cause != Backfilled && r.Cause != Reopened && !r.Reserved() {
+		if r.Cause != Backfilled && (r.Cause != Reopened || st.Spec.Overlap == Cancel) && !r.Reserved() {
 			return false
 		}
 	}

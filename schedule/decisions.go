@@ -35,7 +35,7 @@ func (st *step) decide(d decision) {
 	default:
 		missed = st.due(st.Now.Add(-missedAfter-1), false)
 	}
-	if st.Spec.Missed == RunAll && missed.IsZero() && !st.mayOverlap() {
+	if st.Spec.Missed == RunAll && missed.IsZero() && !st.mayOverlap() && st.Spec.Overlap != Cancel {
 		missed = st.calendar.last(before, latest.Add(-1)) // if several have come at once, the first must not skip the others
 	}
 	st.Decided = latest

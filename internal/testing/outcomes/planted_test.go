@@ -111,7 +111,7 @@ var bugs = []plantedBug{
 	{"the last result is that of the newest run", "client/schedules.go",
 		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},
 	{"a rewound activity leaves the release of its run", "partition/leader/activities.go",
-		"a.row.Caller() == 0 &&", "!BUG && a.row.Caller() == 0 &&", []Rule{attemptStays}, features{Workers, Canary, Guarded}},
+		"a.row.Caller() != 0 ||", "BUG || a.row.Caller() != 0 ||", []Rule{attemptStays}, features{Workers, Canary, Guarded}},
 }
 
 const (
