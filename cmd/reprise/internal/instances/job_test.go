@@ -17,7 +17,7 @@ func TestFilterText(t *testing.T) {
 	period := client.Period{From: time.Unix(1, 5).UTC(), To: time.Unix(2, 0).UTC()}
 	want := client.Filter{
 		Status: []history.Status{history.Failed, history.Canceled}, Name: "o", Version: "v", IDPrefix: "p-", Tags: map[string]string{"a": "b", "c": "d"},
-		Parent: "x", TopLevel: true, WaitsFor: "event:go", Failure: "stock", Created: period, Changed: period, Completed: period,
+		Parent: "x", TopLevel: true, WaitsFor: "event:go", Failure: "stock", Release: "v2", Created: period, Changed: period, Completed: period,
 		Where: []client.TagCondition{client.TagHasPrefix("a", "b"), client.TagAtLeast("n", 1e21), client.TagAbove("n", -1), client.TagAtMost("n", 0.5), client.TagBelow("t", period.From)},
 	}
 	all := reflect.ValueOf(want)
