@@ -93,7 +93,7 @@ func TestPanicsWithAWayOutFailNoTest(t *testing.T) {
 					t.Fatal(err)
 				}
 				if name == "the test sleeps" {
-					time.Sleep(week)
+					time.Sleep(week) // simulated; the step recovers meanwhile
 				}
 				if got, err := h.Result(t.Context()); got != 1 || err != nil {
 					t.Errorf("got %d, %v", got, err)

@@ -51,7 +51,7 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 		if _, err := client.RunAndRaise(ctx, c, place, 2, amount, 7, once); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(48 * time.Hour)
+		time.Sleep(48 * time.Hour) // simulated; the refund comes two days later
 		refusesRefunds()
 		if got, err := client.Execute(ctx, c, place.Version("2"), 3, once); got != 7 || err != nil {
 			t.Errorf("the same order again: %d, %v", got, err)
@@ -80,7 +80,7 @@ func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
 		_, started := client.Run(ctx, c, chat, 0, client.StartOnce("c"))
 		_, first := client.RunAndRaise(ctx, c, other, 1, said, 1, client.WithID("c"), client.ReplaceExisting())
 		_, second := client.RunAndRaise(ctx, c, chat, 2, said, 2, client.StartOnce("c"), client.ReplaceExisting())
-		time.Sleep(90 * time.Second)
+		time.Sleep(90 * time.Second) // simulated; the first run ends
 		in, err := c.Status(ctx, "c")
 		if err = errors.Join(started, first, second, err); err != nil || in.Name != "chat" || string(in.Input) != "2" || len(in.Untaken) != 2 || !in.Untaken[1].Replaced {
 			t.Errorf("the next run is %s(%s) with %v: %v", in.Name, in.Input, in.Untaken, err)

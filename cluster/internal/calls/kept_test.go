@@ -31,7 +31,7 @@ func TestOnlyItsOwnWorkWaitsForAWithdrawnRelease(t *testing.T) {
 		f, v2 := newFleet(t, "v1", "v2"), rollout.ReleaseID("v2")
 		f.types, f.input = map[string]string{"v2": `{"Cents":1,"Discount":1}`}, "\x00sealed"
 		f.withdraw("v2", false)
-		time.Sleep(2 * awaited)
+		time.Sleep(2 * awaited) // simulated; nobody expects v2 back any more
 		f.want("", "any")
 		f.want("v2", "")
 		f.wantKept(&history.TaskOptions{Caller: v2})
@@ -56,7 +56,7 @@ func TestACallIsKeptAfterItsReleaseIsForgotten(t *testing.T) {
 			t.Error("the activity of another service is kept")
 		}
 		for _, wait := range []time.Duration{0, 2 * awaited, remembered} {
-			time.Sleep(wait)
+			time.Sleep(wait) // simulated; the wait must not end by itself
 			if f.wantKept(options); f.router.HasRoom(chargeWork, options, 1) {
 				t.Errorf("it has room after %v", wait)
 			}

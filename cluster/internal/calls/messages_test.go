@@ -46,7 +46,7 @@ func TestLeadersHearThatAReleaseIsForgotten(t *testing.T) {
 		f := newFleet(t, "v1", "v2")
 		f.releases, f.router.cfg.Forgot = f.releases[:1], func() { told.Add(1) }
 		f.router.Changed()
-		if time.Sleep(remembered + time.Second); told.Load() != 1 {
+		if time.Sleep(remembered + time.Second); told.Load() != 1 { // simulated; v2 is forgotten
 			t.Errorf("they are told %d times", told.Load())
 		}
 	})

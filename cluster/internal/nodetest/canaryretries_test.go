@@ -55,7 +55,7 @@ func TestAStepThatKeepsFailingStopsTheCanary(t *testing.T) {
 				broken.Store(true)
 				for i := 0; i < 60; i++ { // the back-offs differ
 					if c, _ := s.releases(); c.Percent > 0 {
-						time.Sleep(5 * time.Second)
+						time.Sleep(5 * time.Second) // simulated; more attempts fail
 					}
 				}
 				s.wantStopped(true)

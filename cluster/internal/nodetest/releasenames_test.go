@@ -76,7 +76,7 @@ func (w *testCluster) startExports(modes ...string) {
 	for _, mode := range modes {
 		w.launch(w.nodes["n3"], startOf("export", mode, mode))
 	}
-	time.Sleep(10 * time.Second)
+	time.Sleep(10 * time.Second) // simulated; the runs fail or wait
 }
 
 // showsReleases checks the status, the release and the other releases of a run, and then those of its attempts.
@@ -120,7 +120,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 		bad.stop()
 		for _, node := range []string{"n1", "n2"} {
 			w.crash(node)
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // simulated; another node takes over
 			w.start(node, 3)
 			w.ready()
 		}
@@ -139,7 +139,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 		if n, err := w.rewindRelease("bad\r\n"); n != 4 || err != nil {
 			t.Fatalf("the job has matched %d: %v", n, err)
 		}
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // simulated; the bad release is gone, and the runs end
 		w.showsReleases("retries", "Completed v1[bad v3] #1:bad #2:v3")
 		w.showsReleases("parent", "Completed v1[bad v3]")
 		w.countsForRelease("v3", 5)
@@ -173,7 +173,7 @@ func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
 			bad.stop()
 			w.exporter(next, bindExportRun)
 			w.startExports("idle")
-			time.Sleep(2 * time.Minute)
+			time.Sleep(2 * time.Minute) // simulated; the runs move
 			w.showsReleases("panics", want)
 			w.showsReleases("continues", want)
 			w.countsForRelease("bad", 2)
@@ -239,7 +239,7 @@ func TestATurnThatIsNotRecordedNamesItsRelease(t *testing.T) {
 		w.startExports("loops", "large")
 		good.stop()
 		w.exporter("bad", bind)
-		time.Sleep(3 * time.Minute)
+		time.Sleep(3 * time.Minute) // simulated; the turn counts as stuck
 		w.whySays(refOf("loops"), "Release bad of your code ran loops last.")
 		w.showsReleases("large", "Failed bad[v1]")
 		w.countsForRelease("bad", 2)

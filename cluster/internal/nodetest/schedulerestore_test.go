@@ -59,12 +59,12 @@ func TestRestoredScheduleRepeatsItsKeys(t *testing.T) {
 		backup, _, _ := w.backUp(n)
 		change(schedule.Command{Action: schedule.Trigger})
 		triggered := take()
-		time.Sleep(time.Until(first.Add(2 * time.Minute)))
+		time.Sleep(time.Until(first.Add(2 * time.Minute))) // simulated; two more times run
 		before := take()
 		for _, name := range []string{"a", "b", "c"} {
 			w.crash(name)
 		}
-		time.Sleep(2 * testDeathDelay)
+		time.Sleep(2 * testDeathDelay) // simulated; the old cluster is gone
 
 		n = w.restore("d", backup)
 		latest := take()

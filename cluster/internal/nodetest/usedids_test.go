@@ -96,7 +96,7 @@ type rota struct {
 func bindShifts(r *reprise.Registry, _ string) {
 	parent, child := reprise.NewOrchestrator[rota, int]("shifts"), reprise.NewOrchestrator[rota, int]("shift")
 	dawdle := reprise.NewActivity[int, int]("shift.dawdle", reprise.Local())
-	reprise.Bind(r, dawdle, func(context.Context, int) (int, error) { time.Sleep(2 * time.Second); return 0, nil })
+	reprise.Bind(r, dawdle, func(context.Context, int) (int, error) { time.Sleep(2 * time.Second); return 0, nil }) // simulated; the turn stays open
 	reprise.Bind(r, child, func(o *reprise.Orchestration, s rota) (int, error) {
 		if s.Round > 0 {
 			return s.Round, o.Sleep(time.Second)

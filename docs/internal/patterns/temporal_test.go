@@ -119,15 +119,15 @@ func TestPortedSchedule(t *testing.T) {
 			return none{}, x.Do(ctx, hours, hours)
 		})
 		x.Start(reprisetest.Retention(12 * time.Hour))
-		time.Sleep(24 * time.Hour)
+		time.Sleep(24 * time.Hour) // simulated; the first night
 		x.Must(x.Client.Schedules().Pause(x.Context(), "nightly", ""))
-		time.Sleep(6 * time.Hour)
+		time.Sleep(6 * time.Hour) // simulated; a time is missed
 		_, err := x.Client.Schedules().Trigger(x.Context(), "nightly")
 		x.Must(err)
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour)                                       // simulated; the triggered run ends
 		x.Must(x.Client.Schedules().Resume(x.Context(), "nightly")) // hour 26 runs after hour 30
-		time.Sleep(24 * time.Hour)
-		if !x.Disturbed() { // otherwise the next run takes over the hours of a failed one
+		time.Sleep(24 * time.Hour)                                  // simulated; the next night
+		if !x.Disturbed() {                                         // otherwise the next run takes over the hours of a failed one
 			x.Sequence(true, "0 to 2", "2 to 30", "30 to 50")
 		}
 		reached := map[string]bool{"0": true}
