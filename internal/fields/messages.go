@@ -95,8 +95,8 @@ func otherNames(f reflect.StructField, inJSON string) (names []string) {
 func AddNew(paths map[string][]string, other, own map[string]string) {
 	for message, described := range other {
 		compare := func(their, our string) {
-			for _, path := range without(extraPaths(their, our), paths[message]) {
-				paths[message] = append(paths[message], path)
+			if more := without(extraPaths(their, our), paths[message]); len(more) > 0 {
+				paths[message] = append(paths[message], more...)
 			}
 		}
 		theirs, ours := strings.Split(described, "\n"), strings.Split(own[message], "\n")
