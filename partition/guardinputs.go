@@ -11,12 +11,14 @@ import (
 )
 
 // A new step may be an old one with another input. The first new step of a name is taken for the first old one for which
-// the code has not asked, and so on. That only shows both inputs, unless the operator has chosen [history.KeepResult].
+// the code has not asked, and so on. That only shows both inputs, unless the operator has chosen [history.KeepResult],
+// or the old step is overtaken.
 
-// pair is a new step with the key of the old one.
+// pair is a new step with the key and the mark of the old one.
 type pair struct {
 	heldStep
-	old []byte
+	old     []byte
+	oldMark *rewind.Mark
 }
 
 // pairs returns the first so many of each name for some new steps.
@@ -52,7 +54,7 @@ func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
 	}
 	for _, h := range asked {
 		if steps := old[nameOf(h.Mark)]; len(steps) > 0 {
-			all, old[nameOf(h.Mark)] = append(all, pair{h, steps[0].key}), steps[1:]
+			all, old[nameOf(h.Mark)] = append(all, pair{h, steps[0].key, steps[0].Mark}), steps[1:]
 		}
 	}
 	return all, err
@@ -78,6 +80,11 @@ func (g *guarded) reuseResults() error {
 	if err != nil {
 		return err
 	}
+	return g.reuseAll(pairs)
+}
+
+// reuseAll takes new steps for old ones, as many as fit into the turn.
+func (g *guarded) reuseAll(pairs []pair) error {
 	for _, p := range pairs {
 		if g.settledBytes > maxReleasedBytes && g.t.Episode.Completion() == nil {
 			g.addEmptyTurn()
@@ -96,6 +103,31 @@ func (g *guarded) reuseResults() error {
 		g.settledBytes += len(old.Outcome) + old.Mark.Failure.Bytes() + releasedStepBytes
 	}
 	return nil
+}
+
+// inheritMarks gives new steps the marks of the failed ones whose places they take, if one of these is overtaken. Another
+// input does not make it safe to run a step beside its fallback.
+func (g *guarded) inheritMarks() error {
+	if g.held == g.heldAgain || !g.claims.AllClaimed() || !g.claims.Watches() {
+		return nil
+	}
+	all, err := readHeld(g, g.a, heldGroup)
+	if err != nil {
+		return err
+	}
+	pairs, err := g.pairs(slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again }), len(all))
+	if err != nil {
+		return err
+	}
+	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return !p.oldMark.Again || p.oldMark.InForce })
+	ifAsked := *g.claims
+	for _, p := range pairs {
+		ifAsked.Ask(p.oldMark)
+	}
+	if !slices.ContainsFunc(pairs, func(p pair) bool { return ifAsked.IsOvertaken(p.oldMark, p.id, false, g.choices) }) {
+		return nil
+	}
+	return g.reuseAll(pairs)
 }
 
 // mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.

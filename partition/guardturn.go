@@ -142,6 +142,9 @@ func (g *guarded) settle(now bool) error {
 
 // releaseAllowed gives the code the failures that it is to keep, and otherwise releases steps in their order.
 func (g *guarded) releaseAllowed(now bool) error {
+	if err := g.inheritMarks(); err != nil {
+		return err
+	}
 	all, err := readHeld(g, g.a, heldGroup)
 	if err != nil {
 		return err

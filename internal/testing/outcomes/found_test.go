@@ -194,3 +194,23 @@ func TestKeptFailureOfACanceledStepIsUnknown(t *testing.T) {
 		}},
 	}})
 }
+
+// The result of a third step starts the fallback, and the first choice fails only after the run has given up.
+func TestReplacedStepFailsAtTheEnd(t *testing.T) {
+	hedge := Step{Do: Hedge, With: features{Paced}, Steps: []Step{step(Charge, Stubborn, NoUndo, Down), step(Charge, NoUndo)}}
+	for _, edition := range []Feature{Edition0, Edition1, Edition2} {
+		check(t, Case{With: features{edition, Careless, Guarded}, Programs: []Program{{Number: 22, Then: []Repair{{Do: RewindFrom}},
+			Steps: []Step{{Do: Fallback, Steps: []Step{hedge}}, step(Charge, NoUndo, DownTwice)}}}})
+	}
+}
+
+// A redo gives the first choice another input. Its fallback has paid, or has failed and has another input, too.
+func TestReplacedStepGetsAnotherInput(t *testing.T) {
+	c := Case{With: features{Edition0, Guarded}}
+	for i, fallback := range []Step{step(Charge, Stubborn, NoUndo), step(Charge, Chained, NoUndo, Down)} {
+		hedge := Step{Do: Hedge, Steps: []Step{step(Charge, Chained, NoUndo, Down), fallback}}
+		c.Programs = append(c.Programs, Program{Number: 23 + i, Then: []Repair{{Do: RewindFrom}},
+			Steps: []Step{step(Charge), hedge, step(Charge, NoUndo, DownTwice)}})
+	}
+	check(t, c)
+}

@@ -21,6 +21,15 @@ func (w *Plan) StaysCanceled(d *Decision) bool {
 	return d.isCanceledActivity() && d.askedRow < w.Cut && d.IsOpen(w.Cut) && d.Outcome == nil
 }
 
+// isLeftToItself reports whether a step has no result, although no request of the code has ended it.
+func (d *Decision) isLeftToItself() bool {
+	if !d.IsWork() || d.HasResult() {
+		return false
+	}
+	f := d.failure()
+	return max(d.askedRow, d.CanceledRow) < 0 || f != nil && !f.IsCancellation() && f.Type != history.FailureOutcomeUnknown
+}
+
 func (d *Decision) isCanceledActivity() bool {
 	return d.awaited && d.Body.Kind() == history.KindTaskScheduled
 }

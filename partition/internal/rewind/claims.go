@@ -136,6 +136,9 @@ func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier =
 // Done reports whether the rule will hold no further step back.
 func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
+// Watches reports whether a step behind the cut may be overtaken.
+func (c *Claims) Watches() bool { return c.watched != history.NoID }
+
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	if !m.InForce {

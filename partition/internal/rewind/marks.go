@@ -136,7 +136,8 @@ func (w *Plan) markSteps() {
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
 		}
-		passed := !blamed[last] && end != gaveUp // the code may have gone past it, whatever has woken it
+		// The code may have gone past it, whatever has woken it. It has not if it has canceled it only when it gave up.
+		passed := !blamed[last] && (end != gaveUp || last.isLeftToItself())
 		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) {
 			continue // nothing else happens while it runs
 		}
@@ -147,7 +148,7 @@ func (w *Plan) markSteps() {
 		switch {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
-		case passed && (last.Failed() || m.Step.Kind == history.StepLocal):
+		case passed && (last.Failed() || last.isLeftToItself() || m.Step.Kind == history.StepLocal):
 			m.woken = order.first[next]
 		default:
 			m.woken = order.wokenFrom(next)
