@@ -12,7 +12,7 @@ import (
 
 // A new step may be an old one with another input. The first new step of a name is taken for the first old one for which
 // the code has not asked, and so on. That only shows both inputs, unless the operator has chosen [history.KeepResult],
-// or the old step is overtaken.
+// or the old step has clearly failed.
 
 // pair is a new step with the key and the mark of the old one.
 type pair struct {
@@ -21,8 +21,8 @@ type pair struct {
 	oldMark *rewind.Mark
 }
 
-// pairs returns the first so many of each name for some new steps.
-func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
+// pairs returns the first so many of each name for some new steps. only selects the old ones; nil: all.
+func (g *guarded) pairs(asked []heldStep, most int, only func(*rewind.Mark) bool) (all []pair, err error) {
 	type name struct {
 		kind history.StepKind
 		name string
@@ -39,7 +39,7 @@ func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
 	}
 	old, reruns := make(map[name][]oldStep), rerunsPrefix(g.a, g.r.Execution)
 	add := func(s oldStep) bool {
-		if (s.hasInput() || bytes.HasPrefix(s.key, reruns)) && !s.Mark.IsDormant() {
+		if (s.hasInput() || bytes.HasPrefix(s.key, reruns)) && !s.Mark.IsDormant() && (only == nil || only(s.Mark)) {
 			old[nameOf(s.Mark)] = append(old[nameOf(s.Mark)], oldStep{s.key, &kept{Mark: s.Mark}})
 		}
 		return true
@@ -76,7 +76,7 @@ func (g *guarded) reuseResults() error {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again || !g.choices.Has(history.KeepResult, h.Mark.Step.Name) })
-	pairs, err := g.pairs(all, len(all))
+	pairs, err := g.pairs(all, len(all), nil)
 	if err != nil {
 		return err
 	}
@@ -105,29 +105,31 @@ func (g *guarded) reuseAll(pairs []pair) error {
 	return nil
 }
 
-// inheritMarks gives new steps the marks of the failed ones whose places they take, if one of these is overtaken. Another
-// input does not make it safe to run a step beside its fallback.
-func (g *guarded) inheritMarks() error {
-	if g.held == g.heldAgain || !g.claims.AllClaimed() || !g.claims.Watches() {
+// inheritFailed takes new steps for the failed ones whose places they have. Another input does not make it safe to run
+// a step beside its fallback.
+func (g *guarded) inheritFailed() error {
+	if g.held == g.heldAgain || !g.claims.AllClaimed() {
 		return nil
 	}
 	all, err := readHeld(g, g.a, heldGroup)
 	if err != nil {
 		return err
 	}
-	pairs, err := g.pairs(slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again }), len(all))
+	pairs, err := g.askForFailed(slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again || h.Mark.Step.Kind == history.StepMessage }))
 	if err != nil {
 		return err
 	}
-	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return !p.oldMark.Again || p.oldMark.InForce })
-	ifAsked := *g.claims
+	// Unless the code goes on without it, a step that was to stay failed may be a really new one.
+	return g.reuseAll(slices.DeleteFunc(pairs, func(p pair) bool { return !p.oldMark.Again && !g.claims.HasPassed(p.oldMark) }))
+}
+
+// askForFailed pairs new steps with those of this rewind that have no effect in force, and tells the claims.
+func (g *guarded) askForFailed(asked []heldStep) ([]pair, error) {
+	pairs, err := g.pairs(asked, len(asked), func(m *rewind.Mark) bool { return g.claims.Knows(m) && !m.InForce })
 	for _, p := range pairs {
-		ifAsked.Ask(p.oldMark)
+		g.claims.Ask(p.oldMark)
 	}
-	if !slices.ContainsFunc(pairs, func(p pair) bool { return ifAsked.IsOvertaken(p.oldMark, p.id, false, g.choices) }) {
-		return nil
-	}
-	return g.reuseAll(pairs)
+	return pairs, err
 }
 
 // mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
@@ -137,7 +139,7 @@ func (g *guarded) mayReuse(old *kept) bool {
 
 // reuseLocal is [guarded.reuseResults] for the next local activity. The old row gets the new input, so that the host finds it.
 func (g *guarded) reuseLocal(next *history.NextLocal) error {
-	pairs, err := g.pairs([]heldStep{{kept: &kept{Mark: g.local}}}, 1)
+	pairs, err := g.pairs([]heldStep{{kept: &kept{Mark: g.local}}}, 1, nil)
 	if len(pairs) == 0 || err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	g.fx.again, g.reused = nil, true
 	if old.Intent.Kind == history.KindTaskScheduled {
 		if g.fx.again = old; !old.isDone() && !old.Unclear { // otherwise only its key keeps it from acting twice
-			old.TaskKey = history.TaskKey(g.r.Execution, p.id)
+			old.TaskKey, old.Mark.Step.Reason = history.TaskKey(g.r.Execution, p.id), history.ReasonNewKey
 		}
 		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil { // its further tries get the same
 			return err

@@ -117,7 +117,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 
 // showPairs adds the new inputs to the lines of unclaimed steps, and returns the other held steps.
 func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]int) ([]heldStep, error) {
-	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxPairsOfName)
+	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxPairsOfName, nil)
 	if err != nil {
 		return nil, err
 	}

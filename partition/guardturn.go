@@ -142,7 +142,7 @@ func (g *guarded) settle(now bool) error {
 
 // releaseAllowed gives the code the failures that it is to keep, and otherwise releases steps in their order.
 func (g *guarded) releaseAllowed(now bool) error {
-	if err := g.inheritMarks(); err != nil {
+	if err := g.inheritFailed(); err != nil || !now && g.hasNews() {
 		return err
 	}
 	all, err := readHeld(g, g.a, heldGroup)
@@ -240,6 +240,8 @@ func (g *guarded) findLocal(next *history.NextLocal) (err error) {
 		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), next.Input)
 		if err == nil && !g.local.Again && g.choices.Has(history.KeepResult, next.Name) {
 			err = g.reuseLocal(next)
+		} else if err == nil && !g.local.Again && g.held > 0 { // it may be the fallback of a held step
+			_, err = g.askForFailed([]heldStep{{kept: &kept{Mark: g.local}}})
 		}
 	}
 	if err == nil {

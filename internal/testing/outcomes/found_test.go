@@ -204,13 +204,29 @@ func TestReplacedStepFailsAtTheEnd(t *testing.T) {
 	}
 }
 
-// A redo gives the first choice another input. Its fallback has paid, or has failed and has another input, too.
+// A redo gives the first choice, its fallback or both another input. The fallback has paid, or has failed, too.
 func TestReplacedStepGetsAnotherInput(t *testing.T) {
-	c := Case{With: features{Edition0, Guarded}}
-	for i, fallback := range []Step{step(Charge, Stubborn, NoUndo), step(Charge, Chained, NoUndo, Down)} {
-		hedge := Step{Do: Hedge, Steps: []Step{step(Charge, Chained, NoUndo, Down), fallback}}
-		c.Programs = append(c.Programs, Program{Number: 23 + i, Then: []Repair{{Do: RewindFrom}},
-			Steps: []Step{step(Charge), hedge, step(Charge, NoUndo, DownTwice)}})
+	fallbacks := []Step{step(Charge, Stubborn, NoUndo), step(Charge, Chained, NoUndo, Down), step(Charge, Chained, Local, NoUndo, Down)}
+	for _, with := range []features{{Edition0, Guarded}, {Edition2, Careless, Guarded, OwnNames}} {
+		c := Case{With: with}
+		for _, first := range []Step{step(Charge, Chained, NoUndo, Down), step(Charge, NoUndo, Down)} {
+			for _, fallback := range fallbacks {
+				for _, repair := range []Feature{RewindFrom, RewindRedo} {
+					for _, pace := range []features{nil, {Paced}} {
+						hedge := Step{Do: Hedge, With: pace, Steps: []Step{first, fallback}}
+						c.Programs = append(c.Programs, Program{Number: len(c.Programs), Then: []Repair{{Do: repair}},
+							Steps: []Step{step(Charge), hedge, step(Charge, NoUndo, DownTwice)}})
+					}
+				}
+			}
+		}
+		check(t, c)
 	}
-	check(t, c)
+}
+
+// The first rewind holds the replaced step until the run fails again, and cancels it.
+func TestReplacedStepAfterTwoRewinds(t *testing.T) {
+	hedge := Step{Do: Hedge, With: features{Paced}, Steps: []Step{step(Charge, NoUndo, Down), step(Charge, NoUndo)}}
+	check(t, Case{With: features{Edition2, Careless, Guarded, OwnNames}, Programs: []Program{{Number: 24,
+		Then: []Repair{{Do: RewindFrom}, {Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
 }

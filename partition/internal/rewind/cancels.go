@@ -21,13 +21,10 @@ func (w *Plan) StaysCanceled(d *Decision) bool {
 	return d.isCanceledActivity() && d.askedRow < w.Cut && d.IsOpen(w.Cut) && d.Outcome == nil
 }
 
-// isLeftToItself reports whether a step has no result, although no request of the code has ended it.
-func (d *Decision) isLeftToItself() bool {
-	if !d.IsWork() || d.HasResult() {
-		return false
-	}
+// endedOnRequest reports whether the code has canceled a step, which has had no failure of its own.
+func (d *Decision) endedOnRequest() bool {
 	f := d.failure()
-	return max(d.askedRow, d.CanceledRow) < 0 || f != nil && !f.IsCancellation() && f.Type != history.FailureOutcomeUnknown
+	return max(d.askedRow, d.CanceledRow) >= 0 && (f == nil || f.IsCancellation() || f.Type == history.FailureOutcomeUnknown)
 }
 
 func (d *Decision) isCanceledActivity() bool {

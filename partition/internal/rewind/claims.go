@@ -18,8 +18,8 @@ import (
 //   - A new step waits until all steps are claimed.
 //   - A failed step waits for those that have followed the first failure, and an undone one for those after its undo.
 //     If the code asks for these while the step is still open, they cannot be its fallback.
-//   - That proves nothing if a timer or a message has woken the code in between, or if the run has not failed because of
-//     that step. Then the step is overtaken, and only the operator can let it run.
+//   - That proves nothing if a timer or a message has woken the code in between, or if the code may have stopped
+//     wanting that step. Then the step is overtaken, and only the operator can let it run.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
 
@@ -69,6 +69,8 @@ func (w *Plan) Claims() *Claims {
 			c.Ask(m)
 		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
 			c.watched = max(c.watched, s.number())
+		} else if d := s.last(); d.Settled && d.IsWork() && !d.Void && !m.InForce && s.first().Row >= w.Cut { // it may get another input
+			c.watched, needed = max(c.watched, s.number()), true
 		}
 		if m.Step.Kind == history.StepLocal && m.woken != never && (m.dormant || w.reruns(s)) { // its host asks the leader only while there are claims
 			c.watched, needed = never, true
@@ -136,12 +138,15 @@ func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier =
 // Done reports whether the rule will hold no further step back.
 func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
-// Watches reports whether a step behind the cut may be overtaken.
-func (c *Claims) Watches() bool { return c.watched != history.NoID }
+// HasPassed reports whether the code has asked for a later step than this one.
+func (c *Claims) HasPassed(m *Mark) bool { return m.Step.Number < max(c.reached, c.asked) }
 
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	if !m.InForce {
+		if !m.Again && c.Knows(m) && m.Step.Number == c.watched { // it stays failed
+			c.watched = c.asked
+		}
 		return
 	}
 	number := int32(never - 1)

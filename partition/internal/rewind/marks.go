@@ -136,8 +136,7 @@ func (w *Plan) markSteps() {
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
 		}
-		// The code may have gone past it, whatever has woken it. It has not if it has canceled it only when it gave up.
-		passed := !blamed[last] && (end != gaveUp || last.isLeftToItself())
+		passed := !w.wasWanted(s, blamed, gaveUp) // the code may have gone past it, whatever has woken it
 		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) {
 			continue // nothing else happens while it runs
 		}
@@ -148,7 +147,7 @@ func (w *Plan) markSteps() {
 		switch {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
-		case passed && (last.Failed() || last.isLeftToItself() || m.Step.Kind == history.StepLocal):
+		case passed:
 			m.woken = order.first[next]
 		default:
 			m.woken = order.wokenFrom(next)
@@ -160,6 +159,19 @@ func (w *Plan) markSteps() {
 		}
 		m.dormant = !w.reruns(s) && m.woken <= chains.lastBesides(s)
 	}
+}
+
+// wasWanted reports whether the history shows that the code still wanted a step without a result: the run has failed
+// because of it, or has canceled it because of that failure.
+func (w *Plan) wasWanted(s step, blamed map[*Decision]bool, gaveUp int64) bool {
+	last, end := s.last(), s.endedIn()
+	switch {
+	case blamed[last]:
+		return true
+	case last.endedOnRequest(): // but an earlier guard may have held it until then
+		return w.Held == nil && (end == gaveUp || w.WaitsAgain != nil && end == w.WaitsAgain.OutcomeRow)
+	}
+	return end == gaveUp && (!last.IsWork() || last.Failed() && len(blamed) == 0)
 }
 
 // isLost reports whether the code knows nothing of a step's effect until it asks for the step again.

@@ -161,7 +161,7 @@ func (m *Mark) whyRun() history.StepReason {
 		return history.ReasonNew
 	case s.Kind == history.StepCall || s.Kind == history.StepMessage:
 		return history.ReasonSentAgain
-	case s.Before == history.WasUndone:
+	case s.Before == history.WasUndone, s.Reason == history.ReasonNewKey:
 		return history.ReasonNewKey
 	case s.Kind == history.StepChild:
 		return history.ReasonRewound
