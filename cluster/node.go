@@ -36,6 +36,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/schedules"
@@ -145,7 +146,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	}
 	runner, checked := &jobRunner{}, preflightNames(registry)
 	var n *Node
-	registry = registry.With(jobs.Registry(runner)).With(schedules.RegistryAt(func(level int) bool { return n.layouts.AtLevel(level) }))
+	registry = registry.With(jobs.Registry(runner)).With(schedules.RegistryAt(func() *layout.Layout { return n.layouts.Current() }))
 	if err := registry.Err(); err != nil {
 		return nil, err
 	}

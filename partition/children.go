@@ -278,7 +278,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		if failure != nil && failure.Type == history.FailureExists { // that of its own child: this one was started
 			failure = &history.Failure{Message: failure.Message, Inner: []*history.Failure{failure}}
 		}
-		body = outcomeSignal(p, history.NewOutcome(a.ID, end.Status, failure), r.Trace.Execution(r.Execution))
+		body = outcomeSignal(r.endOperation(), history.NewOutcome(a.ID, end.Status, failure), r.Trace.Execution(r.Execution))
 	case end.Status == history.Completed:
 		body = &history.SubOrchestrationInstanceCompleted{TaskID: p.TaskID, Result: end.Result}
 	default:
@@ -309,12 +309,12 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 }
 
 // outcomeSignal is the operation that tells an entity how an orchestration ended that it has started.
-func outcomeSignal(p *history.ParentInstance, o history.Outcome, t history.Trace) *history.EntityOperationSignaled {
+func outcomeSignal(operation string, o history.Outcome, t history.Trace) *history.EntityOperationSignaled {
 	input, err := json.Marshal(o)
 	if err != nil {
 		panic(fmt.Sprintf("encode the outcome of %s: %v", o.Instance, err)) // it has only texts and numbers
 	}
-	return &history.EntityOperationSignaled{Operation: p.Operation, Input: input, Trace: t}
+	return &history.EntityOperationSignaled{Operation: operation, Input: input, Trace: t}
 }
 
 // failureForParent returns what a parent gets for the end of its child; nil if that has completed.
@@ -380,7 +380,7 @@ func RefuseStart(a Address, r *Record, started *history.ExecutionStarted) *Outbo
 	}
 	var body history.Body = &history.SubOrchestrationInstanceFailed{TaskID: p.TaskID, Failure: failure}
 	if p.Operation != "" {
-		body = outcomeSignal(p, history.NewOutcome(a.ID, history.Failed, failure), started.Trace)
+		body = outcomeSignal(p.Operation, history.NewOutcome(a.ID, history.Failed, failure), started.Trace)
 	}
 	return &OutboxMessage{
 		Hub: a.Hub, From: a.ID, FromExecution: started.ExecutionID, To: p.Instance, ToExecution: p.Execution,

@@ -16,6 +16,14 @@ func (r *Record) Schedule() (string, bool) {
 	return schedule.NameOf(r.Parent.Instance)
 }
 
+// endOperation returns the operation by which a run tells an entity of its end. A schedule also learns the edition.
+func (r *Record) endOperation() string {
+	if _, ok := r.Schedule(); ok && r.Edition >= 2 {
+		return schedule.EndedInEdition2Operation
+	}
+	return r.Parent.Operation
+}
+
 // childExecution returns the execution that a decision starts. After a restore, a schedule repeats the ID of a run,
 // but not the number of its decision.
 func childExecution(a Address, r *Record, decision int32, child history.InstanceID) history.ExecutionID {

@@ -38,10 +38,14 @@ func (st *step) decide(d decision) {
 	if st.Spec.Missed == RunAll && missed.IsZero() && !st.mayOverlap() && st.Spec.Overlap != Cancel {
 		missed = st.calendar.last(before, latest.Add(-1)) // if several have come at once, the first must not skip the others
 	}
+	policy := st.Spec.Missed
+	if !d.paused && st.repeats(missed) {
+		policy, missed = RunAll, latest
+	}
 	st.Decided = latest
 	st.claim(before, latest)
 	if !missed.IsZero() {
-		st.miss(before, missed, missed.Before(latest), d)
+		st.miss(policy, before, missed, missed.Before(latest), d)
 		before = missed
 	}
 	if st.Spec.Missed != RunAll && (st.Spec.Overlap == "" || st.Spec.Overlap == Skip) && !st.mayOverlap() && len(st.Running) == 0 {
@@ -66,7 +70,7 @@ func (st *step) due(now time.Time, ignoreJitter bool) time.Time {
 }
 
 // miss decides missed times: those after before, up to latest. others says that later times run now.
-func (st *step) miss(before, latest time.Time, others bool, d decision) {
+func (st *step) miss(policy Missed, before, latest time.Time, others bool, d decision) {
 	if before = st.skipTooLate(st.calendar, before, latest); !before.Before(latest) {
 		return
 	}
@@ -75,11 +79,11 @@ func (st *step) miss(before, latest time.Time, others bool, d decision) {
 		why = "it was missed, because the schedule was paused"
 	}
 	switch {
-	case st.Spec.Missed == RunNone:
+	case policy == RunNone:
 		st.skipTimes(st.calendar, before, latest, why)
 	case len(st.Backlog) >= maxStretches:
 		st.skipTimes(st.calendar, before, latest, tooManyWait)
-	case st.Spec.Missed == RunAll:
+	case policy == RunAll:
 		st.wait(stretch{After: before, To: latest, Left: st.calendar.count(before, latest, maxCountedWaits), Cause: WasMissed})
 	case others:
 		st.skipTimes(st.calendar, before, latest, why+", and a later time runs")

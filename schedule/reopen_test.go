@@ -40,6 +40,20 @@ func TestUnusedReservationSkipsNoTime(t *testing.T) {
 	b.want("12:03 12:06 12:09", "")
 }
 
+func TestRepairsInTurnOnlyDelay(t *testing.T) {
+	b := newBoard(t, func(*Spec) {})
+	for _, end := range []string{"12:08", "12:35", "12:41"} {
+		run := Run{Time: noon.Add(-time.Hour), Instance: history.InstanceID(end)}
+		b.change(Command{Action: Reserve, Run: run})
+		b.note(b.s.Reopened(b.env, run))
+		b.until(end)
+		for len(b.s.Running) > 0 {
+			b.end(completed)
+		}
+	}
+	b.want("12:10 12:20 12:30 12:40", "")
+}
+
 func TestReservationOutlastsAnOutage(t *testing.T) {
 	b, run := failedAtTen(t, Cancel)
 	b.change(Command{Action: Reserve, Run: run})

@@ -39,6 +39,7 @@ type Spec struct {
 	TooLate Duration `json:"tooLate,omitempty"`
 	// KeepLastResult treats all runs like those of edition 2: retention spares the completed run with the latest time,
 	// copies under other IDs belong to the schedule, and the rewind of an earlier time must allow repeats.
+	// After a restore, the times since the backup run in order.
 	KeepLastResult bool `json:"keepLastResult,omitempty"`
 }
 

@@ -51,6 +51,8 @@ type State struct {
 	// Seed decides the IDs of runs; see ids.go. Completed is for [State.LastCompleted]. Both need [Env].Level7.
 	Seed      string `json:"seed,omitempty"`
 	Completed Run    `json:"completed,omitzero"`
+	// Edition2 says that a run of edition 2 or later has ended, so runs may build on the last result.
+	Edition2 bool `json:"edition2,omitempty"`
 }
 
 // stretch is scheduled times that wait: those after After, up to To.

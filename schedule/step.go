@@ -15,6 +15,7 @@ type Env struct {
 	Random      interface{ IntN(n int) int }   // for the IDs of orchestrations
 	NewCalendar func(*Spec) (*Calendar, error) // [NewCalendar], which may keep what it returns
 	Level7      bool                           // all nodes know the forms of [history.EditionLevel]
+	Restored    time.Time                      // when the cluster was restored from a backup of one that went on, or zero
 }
 
 // Effects are what a step wants to happen. They must be recorded together with the state.

@@ -48,6 +48,8 @@ type Layout struct {
 	// LastBackup is when the last backup was completed. It is only shown, so it is written at any format
 	// level: nothing breaks if an older leader drops it.
 	LastBackup time.Time `json:",omitzero"`
+	// Restored is when the cluster was restored from a backup, unless the old one was frozen. It needs [history.EditionLevel].
+	Restored time.Time `json:",omitzero"`
 	// Paused is set from a restore with a pause until somebody resumes the cluster. It needs [RolloutLevel].
 	Paused bool `json:",omitempty"`
 	// Freeze says whether the cluster stands still. It needs [RolloutLevel].

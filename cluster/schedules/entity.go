@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -19,19 +20,23 @@ var (
 	entity   = reprise.NewEntity[schedule.State](schedule.EntityName)
 	wake     = reprise.NewOperation[schedule.WakeUp, reprise.None](entity, WakeOperation)
 	ended    = reprise.NewOperation[reprise.Outcome, reprise.None](entity, "ended")
+	ended2   = reprise.NewOperation[reprise.Outcome, reprise.None](entity, schedule.EndedInEdition2Operation)
 	reopened = reprise.NewOperation[schedule.Run, reprise.None](entity, schedule.ReopenedOperation)
 	change   = reprise.NewOperation[schedule.Command, reprise.None](entity, ChangeOperation)
 )
 
 // Registry returns a registry with the code of schedules.
-func Registry() *reprise.Registry { return RegistryAt(func(int) bool { return false }) }
+func Registry() *reprise.Registry { return RegistryAt(func() *layout.Layout { return nil }) }
 
-// RegistryAt is [Registry] for a node that knows whether its cluster has reached a format level.
-func RegistryAt(atLevel func(int) bool) *reprise.Registry {
+// RegistryAt is [Registry] for a node that knows the layout of its cluster. current may return nil.
+func RegistryAt(current func() *layout.Layout) *reprise.Registry {
 	r := reprise.NewRegistry()
 	known := &calendars{}
 	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
-		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of, Level7: atLevel(history.EditionLevel)}
+		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of}
+		if l := current(); l != nil {
+			env.Level7, env.Restored = l.FormatLevel >= history.EditionLevel, l.Restored
+		}
 		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came
 			e.Delete()
@@ -42,6 +47,10 @@ func RegistryAt(atLevel func(int) bool) *reprise.Registry {
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Woken(env, w.Number) })
 	})
 	reprise.Bind(r, ended, func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
+		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Ended(env, o) })
+	})
+	reprise.Bind(r, ended2, func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
+		s.Edition2 = true
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Ended(env, o) })
 	})
 	reprise.Bind(r, reopened, func(e *reprise.EntityContext, s *schedule.State, again schedule.Run) (reprise.None, error) {

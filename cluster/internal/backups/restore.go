@@ -144,6 +144,9 @@ func (r *restore) plan() (err error) {
 	if settings.Revoked.Bans(r.Name) {
 		return fmt.Errorf("%w: node %s was removed and revoked before this backup; choose another name", local.ErrConfig, r.Name)
 	}
+	if !r.seamless && r.layout.FormatLevel >= history.EditionLevel {
+		r.layout.Restored = r.Now().UTC()
+	}
 	r.releases = settings.EntityReleases
 	// Somebody may restore the backup because the deletion was a mistake, and nobody could stop it.
 	// The heir of a frozen cluster goes on with it.

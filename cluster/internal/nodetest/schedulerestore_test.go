@@ -5,6 +5,7 @@ package nodetest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -78,6 +79,60 @@ func TestRestoredScheduleRepeatsItsKeys(t *testing.T) {
 		change(backfill)
 		if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(triggered, before, take())))); len(all) != 8*4 {
 			t.Errorf("three times that ran twice and two triggers have %d keys and IDs, want 32", len(all))
+		}
+	})
+}
+
+// Each run bills the time since the last result. The ledger takes each key once.
+func TestRestoredScheduleBillsNothingTwice(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		const period = 30 * time.Second
+		var mu sync.Mutex // guards billed
+		billed := map[string]time.Duration{}
+		first := time.Now().Truncate(period).Add(period)
+		billing, bill := reprise.NewOrchestrator[scheduled, time.Time]("billing").Edition(2), reprise.NewActivity[time.Time, time.Time]("billing.bill")
+		serving := make(chan *testNode, 1) // empty during the restore
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, bill, func(ctx context.Context, until time.Time) (time.Time, error) {
+				n := <-serving
+				serving <- n
+				v, err := n.Schedule(ctx, entityRef("").Hub, "billing") // these nodes have no client for LastResult
+				if err != nil {
+					return until, err
+				}
+				from := first.Add(-period)
+				if len(v.Recent) > 0 {
+					from = slices.MaxFunc(v.Recent, func(a, b schedule.Run) int { return a.Time.Compare(b.Time) }).Time
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				if key := reprise.Attempt(ctx).Key; billed[key] == 0 {
+					billed[key] = until.Sub(from)
+				}
+				return until, nil
+			})
+			reprise.Bind(r, billing, func(o *reprise.Orchestration, in scheduled) (time.Time, error) { return bill.Call(o, in.At) })
+		}
+		n := w.start("a", 1)
+		serving <- n
+		w.ready()
+		spec := &schedule.Spec{Name: "billing", Every: schedule.Duration(period), Target: schedule.Target{Orchestration: "billing", Template: atTemplate}}
+		if _, err := w.schedule(n, schedule.Command{Action: schedule.Create, Spec: spec}, "billing"); err != nil {
+			t.Fatal(err)
+		}
+		after := func(periods time.Duration) { time.Sleep(time.Until(first.Add(periods*period + 5*time.Second))) } // simulated
+		after(0)
+		backup, _, _ := w.backUp(n)
+		after(2)
+		w.crash("a")
+		after(5)
+		<-serving
+		serving <- w.restore("d", backup)
+		after(6)
+		mu.Lock()
+		defer mu.Unlock()
+		if got := slices.Collect(maps.Values(billed)); !slices.Equal(got, slices.Repeat([]time.Duration{period}, 7)) {
+			t.Errorf("seven periods of %v were billed as %v", period, got)
 		}
 	})
 }
