@@ -155,7 +155,7 @@ func (o *order) playChat(ctx context.Context, e *evidence) error {
 			err := o.purge(ctx, h.ID())
 			o.tolerate("purge", err)
 			for i, earlier := range e.sent {
-				e.sent[i].purged = earlier.purged || err == nil && earlier.Do == RunAndUpdate
+				e.sent[i].purged = earlier.purged || err == nil
 			}
 		} else if s.has(AtEnd) {
 			select {
@@ -187,7 +187,7 @@ func (o *order) playChat(ctx context.Context, e *evidence) error {
 // repeat sends a message with an ID again, if it was acknowledged.
 func (o *order) repeat(ctx context.Context, s sending) {
 	if again := []sending{s}; s.has(Repeated) && s.err == nil {
-		if s.purged {
+		if s.purged && s.Do == RunAndUpdate {
 			s.reply, s.err = "", errReplyGone
 		}
 		if err := o.sendBatch(ctx, again); err != nil || !errors.Is(again[0].err, s.err) || again[0].reply != s.reply {
@@ -230,7 +230,7 @@ func (j judge) chat() {
 	for _, s := range j.sent {
 		stored := saves && s.Do == RunAndUpdate && errors.Is(s.err, client.ErrEnded) && !errors.Is(s.err, client.ErrNotTaken) && !errors.Is(s.err, client.ErrExists)
 		switch n := len(heard[s.Path]); {
-		case n == 1 && endTakenBack.excuses(stored && j.life() > 0):
+		case n == 1 && endTakenBack.excuses(stored && j.effects[heard[s.Path][0]].life > 0):
 		case n > 1 || n > 0 && s.err != nil:
 			j.complain(messageCountsOnce, "%s was received %d times, and its sender got the error %v", s.Path, n, s.err)
 		case s.err != nil && s.Do != Raise && end.Status == history.Completed && j.life() == 0:
@@ -241,7 +241,7 @@ func (j judge) chat() {
 		case noReceiver.excuses(!s.answered() && (s.Do == Raise || !j.program.reopens())):
 			unsure = append(unsure, s.Path)
 		case staysUntaken.excuses(saves && s.Do == Raise):
-			if j.program.has(Purged) { // that status may be gone
+			if s.purged { // that status may be gone
 				unsure = append(unsure, s.Path)
 			} else {
 				missing = append(missing, s.Path)

@@ -38,7 +38,7 @@ type sending struct {
 	err   error
 	// It counts from some moment between these two. A start time is the first one.
 	from, to time.Time
-	purged   bool // its reply is deleted
+	purged   bool // its run is deleted, with its reply and its untaken events
 }
 
 // answered reports whether the sender hears what has become of the step.

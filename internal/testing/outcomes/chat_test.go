@@ -1,0 +1,41 @@
+//go:build long
+
+package outcomes
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestTheExcusesOfASavingChatAreNarrow(t *testing.T) {
+	ended := sending{Step: step(RunAndUpdate), err: client.ErrEnded}
+	for name, c := range map[string]struct {
+		sent    sending
+		heardIn []int // lives
+		wrong   bool
+	}{
+		"an event is purged":                     {sending{Step: step(Raise), purged: true}, nil, false},
+		"an event is lost after the purge":       {sending{Step: step(Raise)}, nil, true},
+		"a failed update acts after the rewind":  {ended, []int{1}, false},
+		"a failed update acts before the rewind": {ended, []int{0}, true},
+		"a failed update acts twice":             {ended, []int{1, 1}, true},
+	} {
+		var end run
+		end.Status = history.Completed
+		e := &evidence{
+			program: Program{Scene: Chat, With: features{Saves}, Steps: []Step{step(RunAndRaise, Purged)}},
+			met:     features{Edition2}, repairs: features{Rewind}, sent: []sending{c.sent}, runs: map[reprise.InstanceID]run{"": end},
+		}
+		for _, life := range c.heardIn {
+			e.effects = append(e.effects, effect{request: request{life: life}})
+		}
+		wrong := false
+		judge{e, func(r Rule, _ string, _ ...any) { wrong = wrong || r == messageCountsOnce }}.chat()
+		if wrong != c.wrong {
+			t.Errorf("%s: the judge complains: %t", name, wrong)
+		}
+	}
+}
