@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/reprise-run/reprise/client"
@@ -77,14 +76,12 @@ func noteUndone(p *cli.Program, n *bulkrewind.Result, choice history.Undone) {
 	}
 }
 
-// refusedText shows the plans of the rewinds that were refused in a job.
+// refusedText shows the steps of the rewinds that were refused in a job. Its failures say why.
 func refusedText(plans map[history.InstanceID]*history.Plan) (text cli.Layout) {
 	for _, id := range slices.Sorted(maps.Keys(plans)) {
-		var objections []string
-		for _, o := range plans[id].Objections {
-			objections = append(objections, rewindways.ObjectionText(o))
+		if steps := planText(id, plans[id]); steps != "" {
+			text += cli.Sprintf("\nThe steps to decide in %s:\n%s", id, steps)
 		}
-		text += cli.Sprintf("\n%s was refused%s.\n%s", id, cli.Because(strings.Join(objections, "; ")), planText(id, plans[id]))
 	}
 	return text
 }
