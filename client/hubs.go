@@ -153,7 +153,8 @@ func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
 }
 
 // ReadmitRelease undoes [Client.WithdrawRelease]. A canary does not get its share back.
-// Unless it is the canary, other releases may then take its runs, too.
+// Error: [ErrRefused] if it may have open or failed runs of edition 2, which other releases could then take. To keep
+// them, first make it the canary with a share of 0. To let them go, first call [Client.MoveRuns].
 func (c *Client) ReadmitRelease(ctx context.Context, release string) error {
 	return c.withdraw(ctx, c.general("readmit-release", "readmit release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Undo: true})
 }

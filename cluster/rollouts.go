@@ -177,8 +177,10 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 		ends := old.IsSet() && old.Release != c.Release && !n.isWithdrawn(hub, old.Release)
 		hasWorkers := slices.ContainsFunc(n.directory.Workers(hub), takesWork)
 		if ends && !hasWorkers {
-			if err := n.refuseOrphans(ctx, hub, old.Release); err != nil {
+			if id, _, err := n.findKeptRun(ctx, hub, old.Release); err != nil {
 				return err
+			} else if id != "" {
+				return fmt.Errorf(`other releases would take the runs of the canary %q, such as %q, and may misread their inputs; use "reprise withdraw" first`, old.Release, id)
 			}
 		}
 		switch wait := n.goIndex.MayReturn(hub, old.Release); {
@@ -192,31 +194,31 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 	})
 }
 
-// orphanPages bounds the search of [Node.refuseOrphans], which begins with the newest runs.
-const orphanPages = 10
+// keptRunPages bounds the search of [Node.findKeptRun], which begins with the newest runs.
+const keptRunPages = 10
 
-// refuseOrphans returns an error if a canary has unfinished runs of edition 2. Without the canary and its workers, other
-// releases would take them unasked.
-func (n *Node) refuseOrphans(ctx context.Context, hub history.TaskHub, release string) error {
+// findKeptRun returns an open or failed run of edition 2 that a release has run, or "". With more, it has given up
+// before the oldest runs.
+func (n *Node) findKeptRun(ctx context.Context, hub history.TaskHub, release string) (_ history.InstanceID, more bool, _ error) {
 	unfinished := []history.Status{history.Pending, history.Running, history.Suspended, history.Failed}
 	q := InstancesQuery{Hub: hub, Filter: history.Filter{Release: release, Status: unfinished}, Limit: 100}
-	for range orphanPages {
+	for range keptRunPages {
 		list, err := n.Instances(ctx, q)
 		if errors.Is(err, ErrNeedsUpgrade) { // so no run has edition 2
-			return nil
+			return "", false, nil
 		} else if err != nil {
-			return fmt.Errorf("look for the runs of the canary %q: %w", release, err)
+			return "", false, fmt.Errorf("look for the runs of release %q: %w", release, err)
 		}
 		for _, in := range list.Instances {
 			if in.Edition >= 2 {
-				return fmt.Errorf(`other releases would take the runs of the canary %q, such as %q, and may misread their inputs; use "reprise withdraw" first`, release, in.Ref.ID)
+				return in.Ref.ID, false, nil
 			}
 		}
 		if q.Cursor = list.Cursor; len(q.Cursor) == 0 {
 			break
 		}
 	}
-	return nil
+	return "", len(q.Cursor) > 0, nil
 }
 
 func checkHubOfWorkers(hub history.TaskHub) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/fleet"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -37,8 +38,33 @@ func (n *Node) withdraw(ctx context.Context, hub history.TaskHub, release string
 		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", leader.ErrInvalid, release, meant)
 	}
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
+		if undo {
+			if err := n.checkReadmission(ctx, hub, name); err != nil {
+				return err
+			}
+		}
 		return n.control.AskToWithdraw(ctx, to, cluster, hub, name, undo, move)
 	})
+}
+
+// checkReadmission returns an error if only its withdrawal keeps other releases from the runs of a release.
+func (n *Node) checkReadmission(ctx context.Context, hub history.TaskHub, release string) error {
+	canary := n.layouts.Hub(hub).Canary
+	if canary.Release == release || !n.keepsRuns(hub, release) {
+		return nil
+	}
+	if id, more, err := n.findKeptRun(ctx, hub, release); err != nil || id == "" && !more {
+		return err
+	}
+	args := shell.Join([]string{release})
+	if hub != history.DefaultTaskHub {
+		args = shell.Join([]string{"--task-hub", string(hub), release})
+	}
+	keep := fmt.Sprintf(`run "reprise canary %s 0"`, args)
+	if canary.IsSet() {
+		keep = fmt.Sprintf("finish the canary %q and %s", canary.Release, keep)
+	}
+	return fmt.Errorf(`other releases could take unfinished runs of %q, and misread their inputs; to prevent that, first %s; to allow it, first run "reprise withdraw %s --move"`, release, keep, args)
 }
 
 func (n *Node) isWithdrawn(hub history.TaskHub, release string) bool {

@@ -69,7 +69,7 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 		p.Consequences = append(p.Consequences, "After a move, runs drop the fields of new messages that only this release declares.")
 	case "readmit":
 		p.Verb, change = "Readmit", v.client.ReadmitRelease
-		p.Consequences = []string{"Its workers get work again. A canary does not get its share back.", "Unless it is the canary, other releases may then take its runs, too."}
+		p.Consequences = []string{"Its workers get work again. A canary does not get its share back.", "If runs wait for it, first make it the canary with a share of 0, or move them."}
 	}
 	p.do = func() (string, error) { return p.Back, change(ctx, v.Get("release")) }
 	return p

@@ -158,7 +158,7 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	}
 	byHand := Advice{"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}
 	switch inGo, differs := a.onGoActivity(c); {
-	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease:
+	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease, codeOf(c) == reason.Withdrawn:
 		return append(a.onReason(codeOf(c), c), byHand)
 	case differs:
 		first = inGo
@@ -211,10 +211,22 @@ func (a advisor) onReason(code reason.Code, c history.Cause) (all []Advice) {
 		case "workers":
 			all = append(all, a.seeWorkers(text))
 		default:
-			all = append(all, Advice{text, a.about(one.Command)})
+			all = append(all, Advice{text, a.fromTable(one.Command, c.Subject)})
 		}
 	}
 	return all
+}
+
+// fromTable completes the command of a [reason.Advice].
+func (a advisor) fromTable(command, subject string) []string {
+	name, last, ofSubject := strings.Cut(command, " {subject} ")
+	switch {
+	case !ofSubject:
+		return a.about(name)
+	case strings.HasPrefix(last, "--"):
+		return a.command(name, []string{subject}, last)
+	}
+	return a.command(name, []string{subject, last})
 }
 
 func (a advisor) onUnknownField(c history.Cause) []Advice {
@@ -225,7 +237,8 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 	case a.id.IsEntity():
 		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
 	case c.Kind == history.WaitsForCode:
-		all = append(all, Advice{Text: `If the field is in a new event, and all runs may drop it, give up the release that declares it with "reprise withdraw --move". Its runs then move, so its inputs must mean the same to the other releases`})
+		all = append(all, Advice{"If the field is in a new event, and all runs may drop it, give up the release that declares it. Its runs then move, so its inputs must mean the same to the other releases",
+			a.command("withdraw", []string{"RELEASE"}, "--move")})
 	}
 	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
 }

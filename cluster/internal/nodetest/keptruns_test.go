@@ -48,7 +48,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				s.ready()
 				time.Sleep(70 * time.Second) // the release is gone
 				for _, ref := range slices.Concat(all, local) {
-					s.whySays(ref, "belongs to release v2", "--move", "make v2 the canary with a share of 0", "--undo")
+					s.whySays(ref, "belongs to release v2", "reprise withdraw v2 --move", "reprise canary v2 0", "reprise withdraw v2 --undo")
 				}
 				s.nowSays("belongs to release v2")
 				s.wantOutcome("1200", s.sales("new", "child", 1)...)
@@ -56,12 +56,17 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				want := "1440" // as the operator has asked
 				switch way {
 				case "undo":
+					err := s.liveNode().WithdrawRelease(s.within(time.Minute), "default", "v2", true)
+					if !errors.Is(err, cluster.ErrHubRefused) || !strings.Contains(err.Error(), `"reprise canary v2 0"`) {
+						t.Fatalf("the readmission of a release that is not the canary: %v", err)
+					}
 					s.canary("v2", 0, false)
 					s.withdraw("v2", true)
 					s.taxing("v2", 2, &bankIsUp)
 					want = "1200"
 				case "move":
 					s.moveRuns("v2")
+					s.withdraw("v2", true)
 				case "end":
 					err := s.liveNode().SetCanary(s.within(time.Minute), "default", history.Canary{})
 					if err == nil || !strings.Contains(err.Error(), "would take the runs") {

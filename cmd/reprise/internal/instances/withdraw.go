@@ -27,7 +27,7 @@ Runs of earlier editions move at once. A call that moves keeps its input, so tha
 must mean the same to the other releases.
 
 After a move, runs drop the fields of new messages that only this release declares.
-After --undo, other releases may take its runs, too, unless it is the canary.`,
+While runs wait, --undo is refused unless the release is the canary, which keeps them.`,
 		Example: "  reprise withdraw v2\n  reprise withdraw v2 --move\n  reprise withdraw v2 --undo",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || history.ReleaseName(args[0]) == "" {
