@@ -75,7 +75,7 @@ func (r *Record) Guard() *history.Guard {
 
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
-	options := rewind.Options{Choice: o.Undone, Guard: o.Guard, OnWorker: r.Worker != nil}
+	options := rewind.Options{Choice: o.Undone, Guard: o.Guard, OnWorker: r.Worker != nil, WasGuarded: r.guard != nil}
 	if o.Guard == nil && (r.Edition >= 2 || r.guard != nil) {
 		options.Guard = &history.Guard{}
 	}

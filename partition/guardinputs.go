@@ -11,18 +11,16 @@ import (
 )
 
 // A new step may be an old one with another input. The first new step of a name is taken for the first old one for which
-// the code has not asked, and so on. That only shows both inputs, unless the operator has chosen [history.KeepResult],
-// or the old step has clearly failed.
+// the code has not asked, and so on. That only shows both inputs, unless the operator has chosen [history.KeepResult].
 
-// pair is a new step with the key and the mark of the old one.
+// pair is a new step with the key of the old one.
 type pair struct {
 	heldStep
-	old     []byte
-	oldMark *rewind.Mark
+	old []byte
 }
 
-// pairs returns the first so many of each name for some new steps. only selects the old ones; nil: all.
-func (g *guarded) pairs(asked []heldStep, most int, only func(*rewind.Mark) bool) (all []pair, err error) {
+// pairs returns the first so many of each name for some new steps.
+func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
 	type name struct {
 		kind history.StepKind
 		name string
@@ -39,7 +37,7 @@ func (g *guarded) pairs(asked []heldStep, most int, only func(*rewind.Mark) bool
 	}
 	old, reruns := make(map[name][]oldStep), rerunsPrefix(g.a, g.r.Execution)
 	add := func(s oldStep) bool {
-		if (s.hasInput() || bytes.HasPrefix(s.key, reruns)) && !s.Mark.IsDormant() && (only == nil || only(s.Mark)) {
+		if (s.hasInput() || bytes.HasPrefix(s.key, reruns)) && !s.Mark.IsDormant() {
 			old[nameOf(s.Mark)] = append(old[nameOf(s.Mark)], oldStep{s.key, &kept{Mark: s.Mark}})
 		}
 		return true
@@ -54,7 +52,7 @@ func (g *guarded) pairs(asked []heldStep, most int, only func(*rewind.Mark) bool
 	}
 	for _, h := range asked {
 		if steps := old[nameOf(h.Mark)]; len(steps) > 0 {
-			all, old[nameOf(h.Mark)] = append(all, pair{h, steps[0].key, steps[0].Mark}), steps[1:]
+			all, old[nameOf(h.Mark)] = append(all, pair{h, steps[0].key}), steps[1:]
 		}
 	}
 	return all, err
@@ -76,15 +74,10 @@ func (g *guarded) reuseResults() error {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again || !g.choices.Has(history.KeepResult, h.Mark.Step.Name) })
-	pairs, err := g.pairs(all, len(all), nil)
+	pairs, err := g.pairs(all, len(all))
 	if err != nil {
 		return err
 	}
-	return g.reuseAll(pairs)
-}
-
-// reuseAll takes new steps for old ones, as many as fit into the turn.
-func (g *guarded) reuseAll(pairs []pair) error {
 	for _, p := range pairs {
 		if g.settledBytes > maxReleasedBytes && g.t.Episode.Completion() == nil {
 			g.addEmptyTurn()
@@ -105,33 +98,6 @@ func (g *guarded) reuseAll(pairs []pair) error {
 	return nil
 }
 
-// inheritFailed takes new steps for the failed ones whose places they have. Another input does not make it safe to run
-// a step beside its fallback.
-func (g *guarded) inheritFailed() error {
-	if g.held == g.heldAgain || !g.claims.AllClaimed() {
-		return nil
-	}
-	all, err := readHeld(g, g.a, heldGroup)
-	if err != nil {
-		return err
-	}
-	pairs, err := g.askForFailed(slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again || h.Mark.Step.Kind == history.StepMessage }))
-	if err != nil {
-		return err
-	}
-	// Unless the code goes on without it, a step that was to stay failed may be a really new one.
-	return g.reuseAll(slices.DeleteFunc(pairs, func(p pair) bool { return !p.oldMark.Again && !g.claims.HasPassed(p.oldMark) }))
-}
-
-// askForFailed pairs new steps with those of this rewind that have no effect in force, and tells the claims.
-func (g *guarded) askForFailed(asked []heldStep) ([]pair, error) {
-	pairs, err := g.pairs(asked, len(asked), func(m *rewind.Mark) bool { return g.claims.Knows(m) && !m.InForce })
-	for _, p := range pairs {
-		g.claims.Ask(p.oldMark)
-	}
-	return pairs, err
-}
-
 // mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
 func (g *guarded) mayReuse(old *kept) bool {
 	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || old.Mark.Has(history.RunAgain, g.choices)
@@ -139,7 +105,7 @@ func (g *guarded) mayReuse(old *kept) bool {
 
 // reuseLocal is [guarded.reuseResults] for the next local activity. The old row gets the new input, so that the host finds it.
 func (g *guarded) reuseLocal(next *history.NextLocal) error {
-	pairs, err := g.pairs([]heldStep{{kept: &kept{Mark: g.local}}}, 1, nil)
+	pairs, err := g.pairs([]heldStep{{kept: &kept{Mark: g.local}}}, 1)
 	if len(pairs) == 0 || err != nil {
 		return err
 	}
@@ -163,7 +129,7 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	g.fx.again, g.reused = nil, true
 	if old.Intent.Kind == history.KindTaskScheduled {
 		if g.fx.again = old; !old.isDone() && !old.Unclear { // otherwise only its key keeps it from acting twice
-			old.TaskKey, old.Mark.Step.Reason = history.TaskKey(g.r.Execution, p.id), history.ReasonNewKey
+			old.TaskKey = history.TaskKey(g.r.Execution, p.id)
 		}
 		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil { // its further tries get the same
 			return err

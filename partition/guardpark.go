@@ -107,7 +107,9 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	}
 	for _, h := range held {
 		overtaken := g.claims.IsOvertaken(h.Mark, h.id, g.asksForMore(), g.choices)
-		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken)), append(marks, h.Mark)
+		m := *h.Mark
+		m.Again = m.Again || overtaken // a new step then takes the decisions for a failed one
+		t.Steps, marks = append(t.Steps, lines.Held(&m, overtaken)), append(marks, &m)
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)
@@ -117,7 +119,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 
 // showPairs adds the new inputs to the lines of unclaimed steps, and returns the other held steps.
 func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]int) ([]heldStep, error) {
-	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxPairsOfName, nil)
+	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxPairsOfName)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +171,9 @@ func ImpasseText(p *history.Plan) string {
 	for _, t := range texts {
 		if i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == t.reason }); i >= 0 {
 			step, clause := p.Steps[i], "may have acted"
-			if t.reason == history.ReasonOvertaken {
+			if step.Before == history.WasNotAsked {
+				return fmt.Sprintf("the code has gone on without %q, which may be a failed step with another input", step.Name)
+			} else if t.reason == history.ReasonOvertaken {
 				clause = "would run again"
 			} else if step.Before == history.WasCompleted {
 				clause = "has acted"

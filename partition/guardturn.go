@@ -25,6 +25,7 @@ const (
 
 // begin is called before the decisions of a turn.
 func (g *guarded) begin() error {
+	g.claims.BeginTurn(g.r.LastID)
 	if slices.ContainsFunc(g.t.Messages, func(m *InboxMessage) bool { return isSent(m) && !g.isReturned(m) }) {
 		g.claims.Wake(g.r.LastID)
 	}
@@ -142,15 +143,15 @@ func (g *guarded) settle(now bool) error {
 
 // releaseAllowed gives the code the failures that it is to keep, and otherwise releases steps in their order.
 func (g *guarded) releaseAllowed(now bool) error {
-	if err := g.inheritFailed(); err != nil || !now && g.hasNews() {
-		return err
-	}
 	all, err := readHeld(g, g.a, heldGroup)
 	if err != nil {
 		return err
 	}
 	ends, asksForMore := g.t.Episode.Completion() != nil, g.asksForMore()
-	keepsFailure := func(h heldStep) bool { return h.Mark.KeepsFailure(g.choices) }
+	keepsFailure := func(h heldStep) bool {
+		m := h.Mark
+		return m.KeepsFailure(g.choices) || !m.Again && m.Has(history.KeepFailure, g.choices) && g.claims.IsOvertaken(m, h.id, true, g.choices)
+	}
 	overtaken := func(h heldStep) bool {
 		return !keepsFailure(h) && g.claims.IsOvertaken(h.Mark, h.id, asksForMore, g.choices)
 	}
@@ -240,8 +241,6 @@ func (g *guarded) findLocal(next *history.NextLocal) (err error) {
 		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), next.Input)
 		if err == nil && !g.local.Again && g.choices.Has(history.KeepResult, next.Name) {
 			err = g.reuseLocal(next)
-		} else if err == nil && !g.local.Again && g.held > 0 { // it may be the fallback of a held step
-			_, err = g.askForFailed([]heldStep{{kept: &kept{Mark: g.local}}})
 		}
 	}
 	if err == nil {

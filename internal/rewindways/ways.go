@@ -37,7 +37,7 @@ func MayPark(p *history.Plan) bool {
 // its Name that of the child's orchestrator.
 func Above(p *history.Plan) *history.PlannedStep {
 	i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool {
-		return s.Number == history.NoID && s.Reason == history.ReasonOvertaken
+		return s.Number == history.NoID && s.Reason == history.ReasonOvertaken && s.Before != history.WasNotAsked
 	})
 	if i < 0 || !slices.Contains(p.Objections, history.ObjectionParent) {
 		return nil

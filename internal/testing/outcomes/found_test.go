@@ -230,3 +230,9 @@ func TestReplacedStepAfterTwoRewinds(t *testing.T) {
 	check(t, Case{With: features{Edition2, Careless, Guarded, OwnNames}, Programs: []Program{{Number: 24,
 		Then: []Repair{{Do: RewindFrom}, {Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
 }
+
+func TestFallbackBetweenTheTriesOfALocalActivity(t *testing.T) {
+	hedge := Step{Do: Hedge, Steps: []Step{step(Charge, Local, RetryWith, Stubborn, NoUndo, Down), step(Charge, NoUndo)}}
+	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 7,
+		Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
+}

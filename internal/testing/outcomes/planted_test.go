@@ -86,7 +86,7 @@ var bugs = []plantedBug{
 	{runsTimers, "partition/guardclock.go",
 		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, Edition1, ReadsCode}},
 	{"a step runs again although a timer has overtaken it", "partition/internal/rewind/claims.go",
-		"return m.Again && !m.Has(history.RunAgain", "return !BUG && m.Again && !m.Has(history.RunAgain", []Rule{fallbackStands}, features{Hedge}},
+		"return !m.Has(history.RunAgain", "return !BUG && !m.Has(history.RunAgain", []Rule{fallbackStands}, features{Hedge}},
 	{"a local activity passes the gate", "engine/gate.go",
 		"gate{closed: closed}", "gate{closed: closed && !BUG}", []Rule{fallbackStands, refundStands, callActsOnce}, features{Guarded, Local}},
 	{"a run ends with unclaimed steps", "partition/guardpark.go",

@@ -20,6 +20,8 @@ import (
 //     If the code asks for these while the step is still open, they cannot be its fallback.
 //   - That proves nothing if a timer or a message has woken the code in between, or if the code may have stopped
 //     wanting that step. Then the step is overtaken, and only the operator can let it run.
+//   - A new step may be such a step with another input, if it has its name. So it is overtaken if the code goes on to
+//     other steps while it is held. And it may be the fallback of one, which it then overtakes.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
 
@@ -33,11 +35,17 @@ type Claims struct {
 	watched int32 // the highest number of a step that may be overtaken
 	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
 	wokenAt, overtaken int32
+
+	// doubtful is a Bloom filter of the names of the steps behind the cut that the code may have replaced.
+	doubtful uint64
+	// The decisions up to before are from earlier turns. Those up to left have seen a later turn ask for a step, and
+	// those up to leftForNew for a new one.
+	before, left, leftForNew int32
 }
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, 9, func() {
+	rows.NestedField(c, *v != nil, 12, func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		pack.Binary(c, &cl.unclaimed)
@@ -48,6 +56,9 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.overtaken)
 		pack.Number(c, &cl.asked)
 		pack.Number(c, &cl.watched)
+		pack.Number(c, &cl.doubtful)
+		pack.Number(c, &cl.left)
+		pack.Number(c, &cl.leftForNew)
 	})
 }
 
@@ -60,6 +71,7 @@ func (w *Plan) Claims() *Claims {
 	}
 	c := newClaims(w.identity())
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
+	afterSettled := false // the next step that runs again may be the fallback of one that stays failed
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
 		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
@@ -67,10 +79,11 @@ func (w *Plan) Claims() *Claims {
 		}
 		if m.Again && slices.ContainsFunc(s, w.IsResumed) {
 			c.Ask(m)
-		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
-			c.watched = max(c.watched, s.number())
-		} else if d := s.last(); d.Settled && d.IsWork() && !d.Void && !m.InForce && s.first().Row >= w.Cut { // it may get another input
-			c.watched, needed = max(c.watched, s.number()), true
+		} else if m.Again && (m.woken != never || afterSettled) && s.first().Row >= w.Cut {
+			c.watched, needed, afterSettled = max(c.watched, s.number()), needed || afterSettled, false
+		}
+		if d := s.last(); d.IsWork() && s.first().Row >= w.Cut && !s.completed() && (m.woken != never || d.Settled) {
+			c.doubtful, afterSettled = c.doubtful|m.nameBits(), afterSettled || d.Settled
 		}
 		if m.Step.Kind == history.StepLocal && m.woken != never && (m.dormant || w.reruns(s)) { // its host asks the leader only while there are claims
 			c.watched, needed = never, true
@@ -90,7 +103,12 @@ func (w *Plan) Claims() *Claims {
 
 func newClaims(rewind uint64) *Claims {
 	const none = history.NoID
-	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none}
+	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none, before: none, left: none, leftForNew: none}
+}
+
+func (m *Mark) nameBits() uint64 {
+	h := xxhash.Sum64String(m.Step.Name)
+	return 1<<(h%64) | 1<<(h>>8%64) | 1<<(h>>16%64)
 }
 
 // Reopen is for a step for which the code asks after its claims were done. It returns new ones if the step is overtaken.
@@ -138,22 +156,16 @@ func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier =
 // Done reports whether the rule will hold no further step back.
 func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
-// HasPassed reports whether the code has asked for a later step than this one.
-func (c *Claims) HasPassed(m *Mark) bool { return m.Step.Number < max(c.reached, c.asked) }
-
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	if !m.InForce {
-		if !m.Again && c.Knows(m) && m.Step.Number == c.watched { // it stays failed
-			c.watched = c.asked
-		}
 		return
 	}
 	number := int32(never - 1)
 	if c.Knows(m) {
 		number = m.Step.Number
 	}
-	c.reached, c.overtaken = max(c.reached, number), c.wokenAt
+	c.reached, c.overtaken, c.left = max(c.reached, number), c.wokenAt, c.before
 	switch {
 	case !m.MustBeClaimed(g):
 	case c.Knows(m):
@@ -169,16 +181,27 @@ func (c *Claims) Ask(m *Mark) {
 	if c.Knows(m) {
 		c.asked = max(c.asked, m.Step.Number)
 	}
+	if c.left = c.before; m != nil && !m.Again {
+		c.leftForNew = c.before
+	}
 }
+
+// BeginTurn must be called before the claims and requests of a turn. last is the last decision so far.
+func (c *Claims) BeginTurn(last int32) { c.before = last }
 
 // Wake notes that the code gets a message that it did not have before the rewind. last is its last decision so far.
 func (c *Claims) Wake(last int32) { c.wokenAt = last }
 
-// IsOvertaken reports whether the code may have replaced a step that runs again, although it still asks for it. id is
+// IsOvertaken reports whether the code may have replaced a held step, although it still asks for it. id is
 // the decision that does, and asksForMore says that the code asks for a new step, too.
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
-	passed := m.dormant || m.woken <= c.reached || m.woken <= c.asked && m.Step.Before != history.WasUndone
-	return m.Again && !m.Has(history.RunAgain, g) && (passed || id <= c.overtaken || m.reordered && asksForMore)
+	if !m.Again {
+		doubtful := m.nameBits()&^c.doubtful == 0
+		return doubtful && id <= c.left && m.Step.Kind != history.StepMessage && c.AllClaimed() && !m.Has(history.RunAgain, g)
+	}
+	followed := m.woken <= c.asked || m.woken != never && id <= c.leftForNew
+	passed := m.dormant || m.woken <= c.reached || followed && m.Step.Before != history.WasUndone
+	return !m.Has(history.RunAgain, g) && (passed || id <= c.overtaken || m.reordered && asksForMore)
 }
 
 // Holds reports whether a step must wait for unclaimed ones.

@@ -100,16 +100,11 @@ func (w *Plan) MarkOf(d *Decision) *Mark {
 // markSteps gives each step its mark. The tries must have been joined and settled.
 func (w *Plan) markSteps() {
 	p := w.Past
-	order, undos, gaveUp := p.order(), p.undosByStep(), p.gaveUpIn()
+	order, undos, ending := p.order(), p.undosByStep(), w.ending()
 	chains := w.chains()
-	blamed := w.wrapped
-	if w.readsText() {
-		failures, _ := p.failures()
-		blamed, _ = p.printed(failures)
-	}
 	var failed *int32 // the step to which the run goes back
 	w.marks = make(map[*Decision]*Mark)
-	for _, s := range w.steps {
+	for i, s := range w.steps {
 		last := s.last()
 		m := &Mark{Step: new(s.describe()), rewind: w.identity(), woken: never}
 		w.marks[s.first()] = m
@@ -136,8 +131,8 @@ func (w *Plan) markSteps() {
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
 		}
-		passed := !w.wasWanted(s, blamed, gaveUp) // the code may have gone past it, whatever has woken it
-		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) {
+		passed := !ending.wanted(s) // the code may have gone past it, whatever has woken it
+		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) && !(w.reruns(s) && s.surrounds(w.steps[i+1:])) {
 			continue // nothing else happens while it runs
 		}
 		next := s.first().Row + 1
@@ -159,19 +154,6 @@ func (w *Plan) markSteps() {
 		}
 		m.dormant = !w.reruns(s) && m.woken <= chains.lastBesides(s)
 	}
-}
-
-// wasWanted reports whether the history shows that the code still wanted a step without a result: the run has failed
-// because of it, or has canceled it because of that failure.
-func (w *Plan) wasWanted(s step, blamed map[*Decision]bool, gaveUp int64) bool {
-	last, end := s.last(), s.endedIn()
-	switch {
-	case blamed[last]:
-		return true
-	case last.endedOnRequest(): // but an earlier guard may have held it until then
-		return w.Held == nil && (end == gaveUp || w.WaitsAgain != nil && end == w.WaitsAgain.OutcomeRow)
-	}
-	return end == gaveUp && (!last.IsWork() || last.Failed() && len(blamed) == 0)
 }
 
 // isLost reports whether the code knows nothing of a step's effect until it asks for the step again.

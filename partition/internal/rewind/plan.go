@@ -14,6 +14,8 @@ type Options struct {
 	Guard  *history.Guard // nil: the rewind is not guarded
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
 	OnWorker bool
+	// WasGuarded is set if the run has had a guarded rewind before.
+	WasGuarded bool
 	// Held are the decisions that an earlier guarded rewind still held back when the server ended the run.
 	Held map[int32]bool
 	// LostMessages is set if that end has dropped messages which the code was to get again.

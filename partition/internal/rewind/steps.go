@@ -79,6 +79,12 @@ func (s step) mayHaveActed() bool {
 	return s.completed() || slices.ContainsFunc(s, (*Decision).MayHaveActed)
 }
 
+// surrounds reports whether one of the later steps has begun between its tries.
+func (s step) surrounds(later []step) bool {
+	i := slices.IndexFunc(later, func(l step) bool { return l.kind() != history.StepWait })
+	return i >= 0 && later[i].number() < s.last().ID
+}
+
 // endedIn returns the episode in which the code has got its outcome, or has canceled it.
 func (s step) endedIn() int64 {
 	end := s.last().EndedIn()

@@ -161,7 +161,7 @@ func (m *Mark) whyRun() history.StepReason {
 		return history.ReasonNew
 	case s.Kind == history.StepCall || s.Kind == history.StepMessage:
 		return history.ReasonSentAgain
-	case s.Before == history.WasUndone, s.Reason == history.ReasonNewKey:
+	case s.Before == history.WasUndone:
 		return history.ReasonNewKey
 	case s.Kind == history.StepChild:
 		return history.ReasonRewound
@@ -178,7 +178,7 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
 				return named && m.InForce
 			}
-			return named && m.Step.Before != history.WasCompleted && m.Step.Before != history.WasNotAsked
+			return named && m.Step.Before != history.WasCompleted && (m.Step.Before != history.WasNotAsked || m.Again)
 		}
 		if !slices.ContainsFunc(marks, applies) {
 			unused = append(unused, d)
