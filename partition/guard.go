@@ -33,10 +33,12 @@ type guard struct {
 	interrupted bool
 	// stopped is since when time stands still for the run; zero: it does not. See guardclock.go.
 	stopped time.Time
+	// shown counts the episodes whose new steps the operator had seen at the last decision.
+	shown int64
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, 11, func() {
+	rows.NestedField(c, *v != nil, 12, func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -49,6 +51,7 @@ func guardField(c *pack.Codec, v **guard) {
 		pack.Number(c, &g.unsentBytes)
 		c.Bool(&g.hadSections)
 		c.Bool(&g.interrupted)
+		pack.Number(c, &g.shown)
 	})
 }
 
@@ -103,6 +106,7 @@ func (w *rewinding) raiseGuard() error {
 	g := &guard{}
 	if len(w.Held) > 0 {
 		g = w.r.guard
+		g.shown = 0
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
 	}
 	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
@@ -197,6 +201,7 @@ func Decide(s Store, a Address, r *Record, choices *history.Guard, now time.Time
 	r.guard.choices, r.Updated = choices, now
 	r.guard.claims.Recount(marks, choices)
 	if r.Parked.Cause == NeedsDecision {
+		r.guard.shown = r.Episodes + 1
 		unpark(s, a, r)
 	}
 	setReady(s, a, r)

@@ -157,7 +157,7 @@ func (g *guarded) hold(id int32, m *rewind.Mark, h holding) error {
 		inline = briefHeld
 	}
 	g.count(m, 1)
-	g.claims.Ask(m)
+	g.claims.Hold(m, id)
 	return keep(g, g.r, heldKey(g.a, heldGroup, id), k, inline)
 }
 

@@ -109,7 +109,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 		overtaken := g.claims.IsOvertaken(h.Mark, h.id, g.asksForMore(), g.choices)
 		m := *h.Mark
 		m.Again = m.Again || overtaken // a new step then takes the decisions for a failed one
-		t.Steps, marks = append(t.Steps, lines.Held(&m, overtaken)), append(marks, &m)
+		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken)), append(marks, &m)
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)

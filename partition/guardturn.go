@@ -149,8 +149,10 @@ func (g *guarded) releaseAllowed(now bool) error {
 	}
 	ends, asksForMore := g.t.Episode.Completion() != nil, g.asksForMore()
 	keepsFailure := func(h heldStep) bool {
-		m := h.Mark
-		return m.KeepsFailure(g.choices) || !m.Again && m.Has(history.KeepFailure, g.choices) && g.claims.IsOvertaken(m, h.id, true, g.choices)
+		if m := h.Mark; !m.Again { // a standing decision must not fail steps that are really new
+			return h.Held.Episode < g.shown && m.Has(history.KeepFailure, g.choices) && g.claims.IsOvertaken(m, h.id, true, g.choices)
+		}
+		return h.Mark.KeepsFailure(g.choices)
 	}
 	overtaken := func(h heldStep) bool {
 		return !keepsFailure(h) && g.claims.IsOvertaken(h.Mark, h.id, asksForMore, g.choices)

@@ -56,20 +56,27 @@ func hedge(patience time.Duration, others ...string) func(*outage, *orch) error 
 	}
 }
 
-func hedgeAfterASaga(w *outage, o *orch) (err error) {
-	var saga reprise.Saga
-	defer saga.Compensate(o, &err)
-	if _, err := reprise.Step(o, &saga, w.steps["mail"], w.refund, "1").Await(o); err != nil {
-		return err
+// hedgeAfterASaga gives the first card another input after the repair. With early, its deadline counts from the start.
+func hedgeAfterASaga(early bool) func(*outage, *orch) error {
+	return func(w *outage, o *orch) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		deadline := o.Timer(5 * time.Second)
+		if _, err := reprise.Step(o, &saga, w.steps["mail"], w.refund, "1").Await(o); err != nil {
+			return err
+		}
+		first := w.start(o, choose(w, "pay:old!", "pay:new!"))
+		if !early {
+			deadline = o.Timer(10 * time.Second)
+		}
+		if err := o.WaitUntil(deadline.Done); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
+			return err
+		}
+		if err := w.do(o, "pay:B", "ship:1!"); err != nil {
+			return err
+		}
+		return o.WaitUntil(first.Done)
 	}
-	first := w.start(o, choose(w, "pay:old!", "pay:new!"))
-	if err := o.Sleep(5 * time.Second); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
-		return err
-	}
-	if err := w.do(o, "pay:B", "ship:1!"); err != nil {
-		return err
-	}
-	return o.WaitUntil(first.Done)
 }
 
 func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
@@ -112,19 +119,27 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 		"one failure in a Map": {forms: parallelForms, code: payAll("pay:1!", "pay:2", "pay:3", "pay:4", "pay:5"),
 			rewinds: []rewound{{"", "Completed", "pay:1 pay:2 pay:3 pay:4 pay:5"}}},
 		"the last failure in a Map, not wrapped": {forms: []string{asActivity}, code: func(w *outage, o *orch) error {
-			if payAll("pay:1", "pay:2", "pay:3!")(w, o) != nil {
+			if payAll("pay:1!!", "pay:2", "pay:3")(w, o) != nil {
 				return errors.New("the payouts have failed")
 			}
 			return nil
 		}, rewinds: []rewound{{"", "Completed", "pay:1 pay:2 pay:3"}}},
-		"a replaced step with another input stays failed": {forms: []string{asActivity}, code: hedgeAfterASaga, rewinds: []rewound{
+		"a replaced step with another input stays failed": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
 			{"undone=redo", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
 			{"keep-failure=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
 		}},
-		"a replaced step with another input runs": {forms: []string{asActivity}, code: hedgeAfterASaga, rewinds: []rewound{
+		"a replaced step with another input runs": {forms: []string{asActivity}, code: hedgeAfterASaga(false), rewinds: []rewound{
 			{"undone=redo", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
 			{"run-again=pay", "Completed", "mail:1 mail:1 pay:B pay:new refund:1 ship:1"},
 		}},
+		"a step with another input, replaced in the same turn": {forms: []string{asActivity}, code: hedgeAfterASaga(true), rewinds: []rewound{
+			{"undone=redo keep-failure=pay", "parked: pay overtaken", "mail:1 mail:1 pay:B refund:1 ship:1"},
+			{"keep-failure=pay", "Completed", "mail:1 mail:1 pay:B refund:1 ship:1"},
+		}},
+		"new items behind kept failures": {forms: []string{asActivity}, code: func(w *outage, o *orch) error {
+			items := []string{"pay:1!", "pay:2", "pay:3!", "pay:4", "pay:5", "pay:6", "pay:7", "pay:8"}
+			return payAll(items[:choose(w, 4, 8)]...)(w, o)
+		}, rewinds: []rewound{{"keep-failure=pay", "Failed", "pay:2 pay:4 pay:5 pay:6 pay:7 pay:8"}}},
 		"all slots of a Map": {code: payAll("pay:1!", "pay:2!", "pay:3", "pay:4!", "pay:5"), rewinds: []rewound{
 			{"", "parked: pay unclaimed", "pay:3 pay:5"},
 			{"run-again=pay", "Completed", "pay:1 pay:2 pay:3 pay:4 pay:5"},

@@ -59,7 +59,10 @@ func newOutage(r *registry, form string) *outage {
 			opts = append(opts, reprise.Local())
 		}
 		// A step takes a simulated second, so that timers can fire while it is open.
-		a := activity(r, name, func(_ context.Context, in string) (none, error) { time.Sleep(time.Second); return act(in) }, opts...)
+		a := activity(r, name, func(_ context.Context, in string) (none, error) {
+			time.Sleep(time.Duration(1+5*strings.Count(in, "!!")) * time.Second) // with !!, it fails after the others
+			return act(in)
+		}, opts...)
 		operation := reprise.NewOperation[string, none](service, name)
 		reprise.Bind(r, operation, func(_ *reprise.EntityContext, _ *int, in string) (none, error) { return act(in) })
 		switch form {

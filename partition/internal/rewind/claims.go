@@ -36,16 +36,19 @@ type Claims struct {
 	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
 	wokenAt, overtaken int32
 
-	// doubtful is a Bloom filter of the names of the steps behind the cut that the code may have replaced.
+	// doubts counts the doubtful steps, and doubtful is a Bloom filter of their names.
+	doubts   int
 	doubtful uint64
-	// The decisions up to before are from earlier turns. Those up to left have seen a later turn ask for a step, and
-	// those up to leftForNew for a new one.
-	before, left, leftForNew int32
+	// The code has gone on from the decisions up to left: to an old step, or in a later turn to a new one, as it has
+	// from those up to leftForNew.
+	left, leftForNew int32
+	// before is the last decision of earlier turns, and newest the last that may be held. They are not stored.
+	before, newest int32
 }
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, 12, func() {
+	rows.NestedField(c, *v != nil, 13, func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		pack.Binary(c, &cl.unclaimed)
@@ -56,6 +59,7 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.overtaken)
 		pack.Number(c, &cl.asked)
 		pack.Number(c, &cl.watched)
+		pack.Number(c, &cl.doubts)
 		pack.Number(c, &cl.doubtful)
 		pack.Number(c, &cl.left)
 		pack.Number(c, &cl.leftForNew)
@@ -71,7 +75,6 @@ func (w *Plan) Claims() *Claims {
 	}
 	c := newClaims(w.identity())
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
-	afterSettled := false // the next step that runs again may be the fallback of one that stays failed
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
 		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
@@ -79,11 +82,11 @@ func (w *Plan) Claims() *Claims {
 		}
 		if m.Again && slices.ContainsFunc(s, w.IsResumed) {
 			c.Ask(m)
-		} else if m.Again && (m.woken != never || afterSettled) && s.first().Row >= w.Cut {
-			c.watched, needed, afterSettled = max(c.watched, s.number()), needed || afterSettled, false
+		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
+			c.watched = max(c.watched, s.number())
 		}
-		if d := s.last(); d.IsWork() && s.first().Row >= w.Cut && !s.completed() && (m.woken != never || d.Settled) {
-			c.doubtful, afterSettled = c.doubtful|m.nameBits(), afterSettled || d.Settled
+		if m.doubtful {
+			c.doubts, c.doubtful, needed = c.doubts+1, c.doubtful|m.nameBits(), true
 		}
 		if m.Step.Kind == history.StepLocal && m.woken != never && (m.dormant || w.reruns(s)) { // its host asks the leader only while there are claims
 			c.watched, needed = never, true
@@ -103,7 +106,8 @@ func (w *Plan) Claims() *Claims {
 
 func newClaims(rewind uint64) *Claims {
 	const none = history.NoID
-	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none, before: none, left: none, leftForNew: none}
+	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none,
+		before: none, newest: none, left: none, leftForNew: none}
 }
 
 func (m *Mark) nameBits() uint64 {
@@ -154,18 +158,18 @@ func (c *Claims) Knows(m *Mark) bool { return c != nil && m != nil && m.rewind =
 func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
 
 // Done reports whether the rule will hold no further step back.
-func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
+func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched && c.doubts == 0 }
 
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {
-	if !m.InForce {
+	if c.recognize(m); !m.InForce {
 		return
 	}
 	number := int32(never - 1)
 	if c.Knows(m) {
 		number = m.Step.Number
 	}
-	c.reached, c.overtaken, c.left = max(c.reached, number), c.wokenAt, c.before
+	c.reached, c.overtaken, c.left = max(c.reached, number), c.wokenAt, c.newest
 	switch {
 	case !m.MustBeClaimed(g):
 	case c.Knows(m):
@@ -181,13 +185,28 @@ func (c *Claims) Ask(m *Mark) {
 	if c.Knows(m) {
 		c.asked = max(c.asked, m.Step.Number)
 	}
-	if c.left = c.before; m != nil && !m.Again {
-		c.leftForNew = c.before
+	if c.recognize(m); m != nil && m.Again {
+		c.left = c.newest
+	} else if m != nil {
+		c.left, c.leftForNew = max(c.left, c.before), c.before
 	}
 }
 
+// recognize ends the doubt about a step for which the code asks.
+func (c *Claims) recognize(m *Mark) {
+	if c.Knows(m) && m.doubtful {
+		c.doubts, m.doubtful = c.doubts-1, false
+	}
+}
+
+// Hold is [Claims.Ask] for a decision that is held.
+func (c *Claims) Hold(m *Mark, id int32) {
+	c.Ask(m)
+	c.newest = max(c.newest, id)
+}
+
 // BeginTurn must be called before the claims and requests of a turn. last is the last decision so far.
-func (c *Claims) BeginTurn(last int32) { c.before = last }
+func (c *Claims) BeginTurn(last int32) { c.before, c.newest = last, last }
 
 // Wake notes that the code gets a message that it did not have before the rewind. last is its last decision so far.
 func (c *Claims) Wake(last int32) { c.wokenAt = last }
@@ -196,7 +215,7 @@ func (c *Claims) Wake(last int32) { c.wokenAt = last }
 // the decision that does, and asksForMore says that the code asks for a new step, too.
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
 	if !m.Again {
-		doubtful := m.nameBits()&^c.doubtful == 0
+		doubtful := c.doubts > 0 && m.nameBits()&^c.doubtful == 0
 		return doubtful && id <= c.left && m.Step.Kind != history.StepMessage && c.AllClaimed() && !m.Has(history.RunAgain, g)
 	}
 	followed := m.woken <= c.asked || m.woken != never && id <= c.leftForNew

@@ -29,6 +29,8 @@ type Mark struct {
 	// dormant is set for an overtaken step that has failed before the cut. The history does not say whether a timer is
 	// its back-off, so the code may ask for it at any time, or never; see [Mark.Reopen].
 	dormant bool
+	// doubtful is set for a step behind the cut that the code may have replaced, until it asks for it with the old input.
+	doubtful bool
 }
 
 // never is beyond the numbers of all steps.
@@ -36,7 +38,7 @@ const never = math.MaxInt32
 
 // MarkField stores a mark that may be nil.
 func MarkField(c *pack.Codec, v **Mark) {
-	rows.NestedField(c, *v != nil, 9, func() {
+	rows.NestedField(c, *v != nil, 10, func() {
 		m := rows.OrNew(v)
 		rows.ValueField(c, &m.Step)
 		c.Bool(&m.InForce)
@@ -47,6 +49,7 @@ func MarkField(c *pack.Codec, v **Mark) {
 		pack.Number(c, &m.woken)
 		c.Bool(&m.reordered)
 		c.Bool(&m.dormant)
+		c.Bool(&m.doubtful)
 	})
 }
 
@@ -69,7 +72,7 @@ func (m *Mark) Claimed() *Mark {
 		return nil
 	}
 	claimed := *m
-	claimed.InForce = false
+	claimed.InForce, claimed.doubtful = false, false
 	return &claimed
 }
 
@@ -121,7 +124,9 @@ func (w *Plan) markSteps() {
 		} else if m.InForce && s.first().Row >= w.failedIn {
 			m.Step.After = failed
 		}
+		askedAnew := last.IsWork() && s.first().Row >= w.Cut && !s.completed()
 		if m.Again = last.Void || !s.completed() && last.IsStep() && !last.Settled; !m.Again {
+			m.doubtful = askedAnew
 			continue
 		}
 		// Whatever has followed the first failure may be the answer to any failure.
@@ -152,6 +157,7 @@ func (w *Plan) markSteps() {
 		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
 			m.woken = min(m.woken, max(order.first[end], s.number()+1))
 		}
+		m.doubtful = askedAnew && m.woken != never
 		m.dormant = !w.reruns(s) && m.woken <= chains.lastBesides(s)
 	}
 }

@@ -147,7 +147,7 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 	if overtaken {
 		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
 	}
-	if m.Again && (overtaken || line.Awaits != nil) {
+	if overtaken || m.Again && line.Awaits != nil {
 		if line.Choices = []history.Choice{history.RunAgain}; line.Before != history.WasUndone {
 			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
 		}
