@@ -31,6 +31,10 @@ type HubSettings struct {
 	KeepExecutions int `json:"keepExecutions,omitempty"`
 	// Canary has calls of its own. A change of the other settings ignores it.
 	Canary Canary `json:"canary,omitzero"`
+	// Edition is 0 or 2, and applies to Microsoft's SDKs; Go code has its own. Edition 2 includes ParkNondeterministic,
+	// guards rewinds, and gives a worker that stops time to finish its work. A start replaces an ended instance only if
+	// it asks for that. It needs [EditionLevel].
+	Edition int `json:"edition,omitempty"`
 }
 
 // Retention says for how long ended instances stay, by their status. 0: until somebody purges them.
@@ -78,6 +82,7 @@ const (
 	HubConcurrentActivities HubField = "concurrent_activities"
 	HubParkNondeterministic HubField = "park_nondeterministic"
 	HubKeepExecutions       HubField = "keep_executions"
+	HubEdition              HubField = "edition"
 )
 
 // With returns the settings with some fields of others.
@@ -143,6 +148,8 @@ func (s HubSettings) Check() error {
 		return errors.New("a limit is negative; 0 is no limit")
 	case s.KeepExecutions < 0 || s.KeepExecutions > MaxKeepExecutions:
 		return fmt.Errorf("cannot keep %d earlier executions; want 0 to %d", s.KeepExecutions, MaxKeepExecutions)
+	case s.Edition != 0 && s.Edition != 2:
+		return fmt.Errorf("task hubs have no edition %d; want 2, or 0 for none", s.Edition)
 	case len(s.Archive) > maxArchiveBytes:
 		return fmt.Errorf("the path of the archive has %d bytes; at most %d are allowed", len(s.Archive), maxArchiveBytes)
 	case s.Archive != "" && !filepath.IsAbs(s.Archive) && !strings.Contains(s.Archive, "://"):

@@ -146,7 +146,7 @@ const (
 const (
 	ReasonUnclaimed  StepReason = "unclaimed"    // unless the code asks for it again
 	ReasonOtherInput StepReason = "other-input"  // the code asks for it with another input or receiver
-	ReasonOvertaken  StepReason = "overtaken"    // a timer or a message has let the code go on without it
+	ReasonOvertaken  StepReason = "overtaken"    // the code may have gone on without it
 	ReasonUndone     StepReason = "undone"       // it needs an [Undone]
 	ReasonAtMostOnce StepReason = "at-most-once" // it may have acted, and has no key
 	ReasonUnanswered StepReason = "unanswered"   // the entity may still carry it out

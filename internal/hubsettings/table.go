@@ -37,6 +37,8 @@ var Table = []Setting{
 		Help: "for how long idle entities stay; then they are deleted with their states, and not archived"},
 	{Name: "keep_executions", Field: "KeepExecutions", Level: 6, Release: "0.5", Feature: "keeping earlier executions",
 		Help: "how many earlier executions an instance keeps when it continues as new, at most 10; 0: none"},
+	{Name: "edition", Field: "Edition", Level: 7, Release: "0.6", Feature: "edition 2 of a task hub",
+		Help: "2: for Microsoft's SDKs, park code that does not fit, guard rewinds, wait for stopping workers, and refuse used IDs; 0: none"},
 }
 
 // In returns the field of the setting in a *history.HubSettings. That package imports this one.
