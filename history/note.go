@@ -175,17 +175,17 @@ var noteTag = binary.AppendUvarint(nil, 50100<<3|2)
 // HasNote reports whether the event has a note.
 func (e Event) HasNote() bool { return bytes.HasPrefix(e.Extra, noteTag) }
 
-// Note returns the note of the event, or the zero value.
+// Note returns the note of the event, or the zero value. From [EditionLevel] on, other fields may follow it in Extra.
 func (e Event) Note() (n Note, err error) {
 	field, ok := bytes.CutPrefix(e.Extra, noteTag)
 	if !ok {
 		return n, nil
 	}
 	size, read := binary.Uvarint(field)
-	if read <= 0 || size != uint64(len(field)-read) {
+	if read <= 0 || size > uint64(len(field)-read) {
 		return n, fmt.Errorf("decode the note of event %d: %w", e.ID, pack.ErrMalformed)
 	}
-	c := pack.OpenRecord(field[read:])
+	c := pack.OpenRecord(field[read:][:size])
 	n.fields(c)
 	if err := c.Close(); err != nil {
 		return Note{}, fmt.Errorf("decode the note of event %d: %w", e.ID, err)

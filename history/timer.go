@@ -54,6 +54,7 @@ const StepRunsOn CauseState = "step-runs-on"
 const (
 	FinishLimitTimer  = "limit for unfinished work"
 	SectionGraceTimer = "grace of a critical section"
+	CleanupLimitTimer = "limit for cleanup"
 )
 
 // WorkFinishes is the state of these timers. The reason names the work.

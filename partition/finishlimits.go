@@ -21,11 +21,12 @@ const longestFinishLimit = 11 * time.Minute
 var limitedWork = map[string]string{
 	history.FinishLimitTimer:  "the work that is left at the end of a block",
 	history.SectionGraceTimer: "a critical section in its grace",
+	history.CleanupLimitTimer: "the cleanup after its cancellation",
 }
 
 // DescribeLimits gives the state [history.WorkFinishes] to the timers among the causes that cancel work.
 func DescribeLimits(s Reader, a Address, r *Record, causes []history.Cause) error {
-	if r.Edition < 2 || r.Activities+r.Children+r.Calls+r.Sections+r.Timers < 2 {
+	if r.Edition < 2 || r.Worker == nil && r.Activities+r.Children+r.Calls+r.Sections+r.Timers < 2 {
 		return nil
 	}
 	timers := map[int32]*history.Cause{}

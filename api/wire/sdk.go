@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
@@ -28,7 +29,11 @@ func (h *SDKHistory) Next(e history.Event) (*durabletask.HistoryEvent, error) {
 		return nil, nil
 	}
 	if e.HasNote() {
-		e.Extra = nil
+		_, _, size := protowire.ConsumeField(e.Extra)
+		if size < 0 {
+			return nil, fmt.Errorf("skip the note of event %d: %w", e.ID, protowire.ParseError(size))
+		}
+		e.Extra = e.Extra[size:]
 	}
 	if e.ID != history.NoID && len(e.Extra) > 0 {
 		note := &durabletask.ActionNote{}
