@@ -17,6 +17,9 @@ import (
 // beatPatience is how long a node may take to renew a lease.
 const beatPatience = time.Second
 
+// beatGrace is how long a heartbeat keeps an attempt on a worker that has disconnected.
+const beatGrace = 5 * time.Second
+
 // KeepAlive renews the lease of an attempt until stop is called, because an attempt that waits for the cluster cannot
 // send its next heartbeat. It does nothing for an attempt that no worker has. stop waits for the last renewal.
 func (p *Pool) KeepAlive(t history.AttemptToken) (stop func()) {
@@ -29,7 +32,7 @@ func (p *Pool) KeepAlive(t history.AttemptToken) (stop func()) {
 				return
 			}
 			select {
-			case <-time.After(max(limit/4, 10*time.Millisecond)):
+			case <-time.After(max(min(limit/4, stopGrace/2), 10*time.Millisecond)): // the worker may be stopping
 			case <-stopped:
 				if time.Since(began) > limit/20 {
 					p.renewAnywhere(t)
@@ -79,6 +82,7 @@ func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, 
 		}
 		b := &le.link.backlog
 		b.newestAnswered = max(b.newestAnswered, le.number) // so the earlier items have begun, too
+		le.renewed = time.Now()
 		p.awaitHeartbeat(le)
 		if limit := le.heartbeatTimeout; limit > 0 {
 			return limit, nil
@@ -86,6 +90,14 @@ func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, 
 		return le.patience, nil
 	}
 	return 0, nil
+}
+
+// stillBeats reports whether an attempt goes on although its worker has disconnected. Earlier heartbeats do not
+// count, so they do not delay the attempts of a worker that was killed.
+func (p *Pool) stillBeats(le *lease) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return le.renewed.After(le.link.disconnected) && time.Since(le.renewed) < beatGrace
 }
 
 // noteIfBegun starts the heartbeat timeout of an attempt once it cannot wait in its worker's queue any more. Until

@@ -31,6 +31,7 @@ type lease struct {
 	sent       bool        // it has left the queue, and answers can find it
 	number     uint64      // in the order in which the worker has got its items
 	since      time.Time   // its time counts from then
+	renewed    time.Time   // by its last heartbeat
 	begun      bool        // only a heartbeat moves since
 	overdue    bool        // its time has been over
 	repeated   bool        // it was queued a second time

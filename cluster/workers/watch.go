@@ -32,7 +32,7 @@ func (p *Pool) endAfterGrace(l *link) {
 		for _, le := range leases {
 			if finishing && p.awaits(le) {
 				kept[le] = time.Since(disconnected)
-			} else if p.cfg.Ctx.Err() != nil || time.Since(disconnected)-kept[le] >= p.grace(le) {
+			} else if p.cfg.Ctx.Err() != nil || time.Since(disconnected)-kept[le] >= p.grace(le) && !p.stillBeats(le) {
 				p.mu.Lock()
 				p.noteUnseen(le)
 				p.mu.Unlock()
