@@ -1,5 +1,5 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
-import { type ActivityOptions, type CallOptions, tagsOf } from "./options.ts";
+import { type ActivityOptions, type CallOptions, tagsOf, withDefaults } from "./options.ts";
 
 /** A part of an orchestrator that gives a T. Run it with yield*. */
 export type Steps<T> = AsyncGenerator<Task<unknown>, T, unknown>;
@@ -21,6 +21,6 @@ export class Activity<In, Out> {
 
   /** Starts the activity, and returns a task for the SDK's whenAll and whenAny. */
   start(o: OrchestrationContext, input: In, options?: CallOptions): Task<Out> {
-    return o.callActivity<In, Out>(this.name, input, { tags: tagsOf({ ...this.options, ...options }) });
+    return o.callActivity<In, Out>(this.name, input, { tags: tagsOf(withDefaults(this.options, options)) });
   }
 }

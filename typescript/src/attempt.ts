@@ -54,6 +54,9 @@ export class Runner {
   readonly #returned = new AbortController();
   #due = false;
   #polls = false;
+  #keeping = false;
+  /** When the function has begun, or has last sent a heartbeat or an item. */
+  #aliveAt = performance.now();
   /** The progress that is not saved yet, as JSON. */
   #unsaved: string | undefined;
 
@@ -88,6 +91,23 @@ export class Runner {
     this.#over.abort(reason);
   }
 
+  /**
+   * Sends a heartbeat for a worker that stops, unless the function has been silent for its heartbeatTimeout.
+   * A refusal does not abort the attempt: the result of a canceled one may still count.
+   */
+  async keep(signal: AbortSignal): Promise<void> {
+    const limit = this.#options.heartbeatTimeout;
+    if (this.#keeping || (limit !== undefined && performance.now() - this.#aliveAt >= milliseconds(limit))) return;
+    this.#keeping = true;
+    try {
+      await this.#connection.send({ path: ["activities", "heartbeat"], body: JSON.stringify({ token: this.#envelope.token }), signal });
+    } catch (error) {
+      if (!(error instanceof RequestError && error.status === 410)) throw error;
+    } finally {
+      this.#keeping = false;
+    }
+  }
+
   #attempt(instanceId: string): Attempt {
     const { key, attempt, progress } = this.#envelope;
     const { signal } = this.#over;
@@ -109,6 +129,7 @@ export class Runner {
       heartbeat: (progress) => {
         if (signal.aborted) return;
         if (progress !== undefined) this.#unsaved = JSON.stringify(progress);
+        this.#aliveAt = performance.now();
         this.#due = true;
         this.#beating ??= this.#keepBeating();
       },
@@ -123,6 +144,7 @@ export class Runner {
   async #write(stream: string, item: unknown): Promise<void> {
     try {
       this.#over.signal.throwIfAborted();
+      this.#aliveAt = performance.now();
       await this.#writer.write(stream, item);
     } catch (error) {
       this.abort(asError(error));

@@ -1,3 +1,4 @@
+import { isNativeError } from "node:util/types";
 import type { Duration } from "./options.ts";
 
 // The SDK sends an error's name as the type of the failure. The names are literals, because bundlers rename classes.
@@ -46,5 +47,6 @@ export class RequestError extends Error {
 }
 
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
+  // In Jest, the errors of Node.js itself have another class Error.
+  return thrown instanceof Error || isNativeError(thrown) ? thrown : new Error(String(thrown));
 }

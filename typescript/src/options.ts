@@ -70,6 +70,11 @@ export function tagsOf({ limiter, labels, envelope = true, ...plain }: ActivityO
   return tags;
 }
 
+/** Lays options over defaults. Unlike in a spread, one that is undefined leaves its default. */
+export function withDefaults<T extends object>(defaults: T, options?: Partial<T>): T {
+  return { ...defaults, ...Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined)) };
+}
+
 export function milliseconds(duration: Duration): number {
   const [, amount, unit] = /^([\d.]+)(ms|s|m|h)$/.exec(duration) ?? [];
   const ms = Number(amount) * unitMs[unit as keyof typeof unitMs];

@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Client } from "./client.ts";
+import { withDefaults } from "./options.ts";
 import { Worker } from "./worker.ts";
 
 export interface DevOptions {
@@ -53,7 +54,7 @@ export class DevNode implements AsyncDisposable {
 
   /** Starts a worker with the code that register gives it. It stops with the node. */
   async startWorker(register: (worker: Worker) => unknown, options?: ConstructorParameters<typeof Worker>[0]): Promise<void> {
-    const worker = new Worker({ ...this.connection, shutdownTimeoutMs: 1000, ...options });
+    const worker = new Worker(withDefaults<NonNullable<typeof options>>({ ...this.connection, shutdownTimeoutMs: 1000 }, options));
     await register(worker);
     await worker.start();
     this.#workers.push(worker);
@@ -80,7 +81,8 @@ export class DevNode implements AsyncDisposable {
 
 function findBinary(): string {
   if (process.env.REPRISE_BINARY) return process.env.REPRISE_BINARY;
-  for (const from of [import.meta.url, join(process.cwd(), "package.json")]) {
+  const installed = typeof __filename === "string" ? [__filename] : []; // only the built package is CommonJS
+  for (const from of [...installed, join(process.cwd(), "package.json")]) {
     try {
       return (createRequire(from)("@reprise-run/cli") as { binaryPath(): string }).binaryPath();
     } catch (error) {

@@ -1,24 +1,22 @@
 import { TaskHubGrpcWorker, type TaskHubGrpcWorkerOptions } from "@microsoft/durabletask-js";
 import type { Activity } from "./activity.ts";
-import { Answers } from "./answers.ts";
 import { type Attempt, isEnvelope, Runner } from "./attempt.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
-import { AttemptCanceled, RepriseDoNotRetry } from "./errors.ts";
-import { milliseconds } from "./options.ts";
+import { RepriseDoNotRetry } from "./errors.ts";
+import { milliseconds, withDefaults } from "./options.ts";
+import { Session } from "./session.ts";
 import { Publish } from "./stream.ts";
 
 /** The SDK's worker, with typed activities. By default it takes only the names that it has. */
 export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
   readonly #runners = new Set<Runner>();
-  #answers: Answers;
-  #stopped = false;
+  #session: Session | undefined;
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
     const connection = new Connection(options);
-    super(connection.forSdk<TaskHubGrpcWorkerOptions>({ workItemFilters: "auto", ...options }));
+    super(connection.forSdk(withDefaults<TaskHubGrpcWorkerOptions>({ workItemFilters: "auto" }, options)));
     this.#connection = connection;
-    this.#answers = new Answers(connection);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
   }
 
@@ -40,27 +38,23 @@ export class Worker extends TaskHubGrpcWorker {
     return this;
   }
 
+  /** A worker can start again after a stop. If that has not ended yet, this waits for it. */
   override async start(): Promise<void> {
-    this.#stopped = false;
+    if (this.#session?.stopped) await this.#session.stopped;
+    this.#session ??= new Session(this, this.#connection, this.#runners);
     await super.start();
   }
 
+  /** Takes no new work, and waits up to shutdownTimeoutMs for the rest. Heartbeats keep the bound activities here. */
   override async stop(): Promise<void> {
-    this.#stopped = true;
-    await super.stop();
-    this.#answers.close();
-    this.#answers = new Answers(this.#connection); // for the next start
-    // These have outlasted shutdownTimeoutMs. The connection is closed, so their results cannot arrive.
-    for (const runner of this.#runners) runner.abort(new AttemptCanceled("the worker has stopped"));
+    if (!this.#session) return super.stop();
+    this.#session.stopped ??= this.#session.endAfter(super.stop()).finally(() => (this.#session = undefined));
+    await this.#session.stopped;
   }
 
-  /** The SDK would give up if its first connection fails, and connect again if it is stopped between two tries. */
+  /** The SDK would give up if its first connection fails. */
   override async internalRunWorker(client: Parameters<TaskHubGrpcWorker["internalRunWorker"]>[0]): Promise<void> {
-    if (this.#stopped) {
-      client.stub.close();
-      return;
-    }
-    this.#answers.adopt(client.stub);
+    this.#session?.adopt(client.stub);
     await super.internalRunWorker(client, true);
   }
 }

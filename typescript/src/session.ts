@@ -1,0 +1,79 @@
+import type { TaskHubGrpcWorker } from "@microsoft/durabletask-js";
+import { Answers } from "./answers.ts";
+import type { Runner } from "./attempt.ts";
+import { type Connection, pause } from "./connection.ts";
+import { asError, AttemptCanceled } from "./errors.ts";
+
+type Stub = Parameters<TaskHubGrpcWorker["internalRunWorker"]>[0]["stub"];
+type Hello = (request: unknown, metadata: unknown, done: (...answer: unknown[]) => void) => unknown;
+
+/** The private fields of the SDK's worker that would carry one session into the next. */
+interface Internals {
+  _stopWorker: boolean;
+  _stub: Stub | null;
+  _pendingWorkItems: Set<unknown>;
+  _backoff: { wait: () => Promise<void> };
+  _logger: { warn(message: string): void };
+}
+
+/** The time from a worker's start to the end of its stop. The SDK's worker is made for only one. */
+export class Session {
+  /** Is set when the stop begins. */
+  stopped: Promise<void> | undefined;
+  readonly #sdk: Internals;
+  readonly #answers: Answers;
+  readonly #runners: Set<Runner>;
+  readonly #ended = new AbortController();
+
+  constructor(worker: TaskHubGrpcWorker, connection: Connection, runners: Set<Runner>) {
+    this.#sdk = worker as unknown as Internals;
+    this.#answers = new Answers(connection);
+    this.#runners = runners;
+    this.#sdk._stopWorker = false;
+    // After a pause that outlasts the session, the SDK would open a second stream beside that of the next one.
+    const backoff = this.#sdk._backoff;
+    backoff.wait = async () => {
+      await (Object.getPrototypeOf(backoff) as typeof backoff).wait.call(backoff);
+      if (this.#ended.signal.aborted) await new Promise(() => undefined);
+    };
+  }
+
+  /** Takes the SDK's new gRPC client. During the stop, it carries answers, but must not go on to ask for work. */
+  adopt(stub: Stub): void {
+    this.#answers.adopt(stub);
+    const hello = stub.hello.bind(stub) as Hello;
+    (stub as { hello: Hello }).hello = (request, metadata, done) =>
+      hello(request, metadata, (...answer) => {
+        if (!this.stopped) done(...answer);
+      });
+  }
+
+  /** Keeps the attempts until the SDK's stop has ended, and then gives up the rest. */
+  async endAfter(stop: Promise<void>): Promise<void> {
+    const keeping = this.#keepAttempts();
+    try {
+      await stop;
+    } finally {
+      this.#ended.abort();
+      this.#answers.close();
+      this.#sdk._stub?.close();
+      // These have outlasted shutdownTimeoutMs. The connection is closed, so their results cannot arrive.
+      for (const runner of this.#runners) runner.abort(new AttemptCanceled("the worker has stopped"));
+      this.#runners.clear();
+      this.#sdk._pendingWorkItems.clear();
+      await keeping;
+    }
+  }
+
+  /** The first pauses are short: a node wants a heartbeat within a second after it has seen the stream end. */
+  async #keepAttempts(): Promise<void> {
+    const { signal } = this.#ended;
+    const warn = (error: unknown) => {
+      if (!signal.aborted) this.#sdk._logger.warn(`failed to keep an activity during the stop: ${asError(error).message}`);
+    };
+    for (let pauseMs = 100; !signal.aborted; pauseMs = Math.min(2 * pauseMs, 800)) {
+      for (const runner of this.#runners) runner.keep(signal).catch(warn);
+      await pause(pauseMs, signal).catch(warn);
+    }
+  }
+}
