@@ -79,6 +79,9 @@ type Config struct {
 	// keep working: [history.HubSettings].ParkNondeterministic. It changes no existing cluster. Dev includes it. Code in
 	// Go has its own option, [reprise.Recommended].
 	Recommended bool
+	// HubEdition is [history.HubSettings].Edition for the task hubs of a new cluster. It changes no existing cluster, and
+	// no code in Go; see [reprise.Edition] for that.
+	HubEdition int
 
 	// TLSCert, TLSKey and TLSCA are PEM files for TLS. The certificate must have the URI
 	// reprise://node/NAME, with the name of the node. The node reads the files again when they
@@ -128,6 +131,7 @@ type Config struct {
 	WorkerOperationTimeout time.Duration
 	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity or operation; 0 is a second.
 	// A worker that shuts down needs that time. The activities of one that has died wait as long.
+	// A task hub of edition 2 gives its workers at least 30 seconds.
 	// A node that stops waits for the activities of its workers up to this long or StopGrace, whichever is longer.
 	WorkerActivityGrace time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
@@ -255,6 +259,9 @@ func (c Config) withDefaults() (Config, error) {
 		return invalid("snapshot-rate is %d bytes a second; give at least 1MB, or 0 for no limit", c.SnapshotRate)
 	case c.Partitions < 0 || c.Partitions > MaxPartitions:
 		return invalid("%d partitions; 1 to %d are possible", c.Partitions, MaxPartitions)
+	}
+	if err := (history.HubSettings{Edition: c.HubEdition}).Check(); err != nil {
+		return invalid("%v", err)
 	}
 	if err := history.ValidateLabels(c.Labels); err != nil {
 		return invalid("%v", err)
@@ -425,10 +432,14 @@ const ParkedMessage = leader.ParkedMessage
 // UnboundLevel is below the level of everything that production logs.
 const UnboundLevel = leader.UnboundLevel
 
-// checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
-func (n *Node) checkPartitions() {
+// checkInitialSettings warns if [Config].Partitions or HubEdition has had no effect. The layout must be known.
+func (n *Node) checkInitialSettings() {
 	if have := len(n.layouts.Current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
 		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
 			"configured", n.cfg.Partitions, "partitions", have)
+	}
+	if have := n.layouts.Current().OtherHubs.Edition; have < n.cfg.HubEdition {
+		n.log.Warn("ignored the setting edition, which is only for a new cluster; run: reprise hub set --others --edition 2",
+			"configured", n.cfg.HubEdition, "edition", have)
 	}
 }

@@ -343,9 +343,9 @@ func (n *Node) connect() {
 	n.rpc = rpc.New(n.ctx, n.relay, &n.tasks)
 	n.replicas = local.NewReplicas(n.log, n.data, n.host, n.members, &n.changed, n.isStopping)
 	n.space = local.NewDiskSpace(n.log, n.data, n.members, n.announce, func() { n.held.DropAll() })
-	checkPartitions := sync.OnceFunc(n.checkPartitions)
+	checkInitialSettings := sync.OnceFunc(n.checkInitialSettings)
 	n.layouts.OnChange = func() {
-		checkPartitions()
+		checkInitialSettings()
 		n.expect(n.layouts.Current())
 		n.followRevocations()
 		n.followDrains()
@@ -360,7 +360,8 @@ func (n *Node) connect() {
 	}
 	n.router = route.NewRouter(n.ctx, n.self, n.rpc, n.layouts, n.members, n.replicas, &n.changed)
 	n.control = control.New(control.Config{
-		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Recommended: n.cfg.Recommended,
+		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
+		Recommended: n.cfg.Recommended, HubEdition: n.cfg.HubEdition,
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
 		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered, NeededBy: n.neededBy,

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ type code struct {
 	now                  // with the troubles of code only
 	Nodes                []client.Node
 	Workers              []history.Worker // of the Durable Task protocol
+	HubEdition           int
 	Releases             []*fleet.Release
 	Orchestrators        []binding
 	Activities, Entities []binding
@@ -44,7 +46,12 @@ func loadCode(ctx context.Context, v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	hub, err := v.client.TaskHub(ctx)
+	if err != nil && !errors.Is(err, client.ErrRefused) { // the cluster is too old for settings
+		return nil, err
+	}
 	c := code{
+		HubEdition:    hub.Settings.Edition,
 		Nodes:         cluster.Nodes,
 		Orchestrators: bindings(cluster.Nodes, uses, func(n client.Node) []string { return n.Orchestrations }),
 		Activities:    bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Activities }),

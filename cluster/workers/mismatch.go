@@ -17,11 +17,11 @@ func (e mismatchError) Unwrap() error { return leader.ErrMismatch }
 // mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history and
 // the task hub parks such instances.
 func (s *search) mismatchIn(c *candidate, r reply) error {
-	end, hub := r.episode.Completion(), s.executor.cfg.Hub
+	end := r.episode.Completion()
 	if !s.item.mayPark || end == nil || end.Status != history.Failed || !end.Failure.IsSDKMismatch() {
 		return nil
 	}
-	if hub == nil || !hub(s.item.Work.Hub).ParkNondeterministic {
+	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 {
 		return nil
 	}
 	message := strings.TrimSuffix(history.BriefReason(end.Failure.Message), ".")

@@ -192,7 +192,7 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	began := time.Now()
 	r, err := call[reply](whileAlive, e.cfg, peer.NodeID(c.Node), methodRun, req, longestRun)
 	if err != nil && req.Item.mayAct() { // the worker may have the operations
-		grace := e.cfg.ActivityGrace
+		grace := e.cfg.graceIn(req.Item.Work.Hub)
 		if time.Since(began) < slowOperations { // the node may have been gone before
 			grace = 0
 		}

@@ -76,7 +76,7 @@ func (p *Pool) grace(le *lease) time.Duration {
 	case !le.mayAct(), le.activity != nil && !le.wanted(): // the next leader wants the answer to operations
 		return stopGrace
 	case othersWantIt:
-		return p.cfg.ActivityGrace
+		return p.cfg.graceIn(le.Work.Hub)
 	}
 	return p.LongestGrace()
 }

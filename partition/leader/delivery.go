@@ -44,7 +44,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		} else if note.With != nil {
 			return dl.deliverWithStart(in, body, note.With, m)
 		}
-		return dl.deliverStart(in, body, m)
+		return dl.deliverPlainStart(in, body, m)
 	case *history.ExecutionRewound:
 		return dl.deliverRewind(in, body, m)
 	case *history.ExecutionTerminated, *history.ExecutionCancelRequested:

@@ -102,6 +102,7 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 		*rewindMemory
 	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, in.record.Bytes)}
 	defer s.give()
+	o.Guard = hubGuard(ep.cfg.Hub(in.ref.Hub), in.record, o.Guard)
 	if o.Form = ep.rewindForm(); o.Guard != nil { // its sender has seen the level, perhaps before this node
 		o.Form = partition.WithNotes
 	}
@@ -187,8 +188,7 @@ func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history
 // it does not exist any more, it is started.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	if !partition.IsWantedAgain(in.record, rewound.Start) {
-		m.Event.Body = rewound.Start
-		return dl.deliverStart(in, rewound.Start, m)
+		return dl.deliverPlainStart(in, rewound.Start, m)
 	}
 	if in.fresh {
 		if err := dl.instances.store(in); err != nil {

@@ -22,7 +22,7 @@ type StartRequest struct {
 	// Timeout is how long after its start the orchestration is canceled if it has not ended. 0:
 	// never.
 	Timeout time.Duration
-	Reuse   ReusePolicy // nil: [DefaultReuse]
+	Reuse   ReusePolicy // nil: [DefaultReuse], unless the task hub has edition 2
 	Tags    map[string]string
 	history.Trace
 	Identity RequestIdentity
@@ -90,7 +90,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 			return nil
 		}
 		reuse := r.Reuse
-		if reuse == nil {
+		if reuse == nil && l.cfg.Hub(in.ref.Hub).Edition < 2 {
 			reuse = DefaultReuse()
 		}
 		switch reuse[in.record.ShownStatus()] {

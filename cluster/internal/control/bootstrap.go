@@ -47,6 +47,7 @@ type Bootstrap struct {
 	expect      int // how many nodes create the cluster; 0: this node only joins
 	partitions  int
 	recommended bool
+	hubEdition  int
 	data        *local.DataDir
 	rpc         *rpc.Endpoint
 	host        *raftlog.Host
@@ -143,6 +144,10 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	if level == 0 {
 		return false, nil // this node has just heard of another one
 	}
+	if b.hubEdition != 0 && level < history.EditionLevel {
+		return false, fmt.Errorf("edition %d needs format level %d, but a node knows only level %d; upgrade it, or remove the setting edition",
+			b.hubEdition, history.EditionLevel, level)
+	}
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	first := layout.New(hex.EncodeToString(id[:]), nodes, cmp.Or(b.partitions, DefaultPartitions(len(nodes))))
@@ -151,6 +156,7 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	if level >= layout.ManagementLevel { // a cluster that is upgraded to it keeps everything
 		first.OtherHubs = history.DefaultHubSettings()
 		first.OtherHubs.ParkNondeterministic = b.recommended && level >= layout.EffectsLevel
+		first.OtherHubs.Edition = b.hubEdition
 	}
 	p := &local.Proposal{Proposer: b.self, Layout: first}
 	return true, b.data.Update(func(r *local.Record) { r.Bootstrap = p })

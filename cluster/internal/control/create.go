@@ -120,7 +120,7 @@ func (b *Bootstrap) proposeOnRequest(ctx context.Context, req createRequest) err
 		return fmt.Errorf("%s has just accepted another cluster", b.self)
 	}
 	proposed, err := b.storeProposal(nodes)
-	if !proposed {
+	if !proposed && err == nil {
 		return errors.New("the nodes have not all met yet")
 	}
 	return err

@@ -87,6 +87,7 @@ Limits apply to the whole cluster. Beyond one, clients cannot start orchestratio
 wait. What runs goes on.`,
 		Example: `  reprise hub set orders --retain-completed 30d --retain-failed 90d
   reprise hub set orders --open-instances 100000 --concurrent-activities 50
+  reprise hub set orders --edition 2
   reprise hub set --others --retain-completed forever`,
 		Args: cobra.MaximumNArgs(1),
 	}
@@ -274,6 +275,7 @@ type hubJSON struct {
 	ConcurrentActivities int      `json:"concurrentActivities"`
 	ParkNondeterministic bool     `json:"parkNondeterministic,omitempty"`
 	KeepExecutions       int      `json:"keepExecutions,omitempty"`
+	Edition              int      `json:"edition,omitempty"`
 }
 
 func newHubJSON(h client.TaskHub) hubJSON {
@@ -284,7 +286,7 @@ func newHubJSON(h client.TaskHub) hubJSON {
 		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated), RetainEntities: stays(keep.Entities),
 		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
 		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities, ParkNondeterministic: h.Settings.ParkNondeterministic,
-		KeepExecutions: h.Settings.KeepExecutions,
+		KeepExecutions: h.Settings.KeepExecutions, Edition: h.Settings.Edition,
 	}
 }
 
@@ -306,7 +308,10 @@ func printHubs(p *cli.Program, output string, hubs []client.TaskHub) error {
 		if h.Settings.Deleted {
 			name += " (is being deleted)"
 		}
-		if h.Settings.ParkNondeterministic {
+		if n := h.Settings.Edition; n > 0 {
+			name += fmt.Sprintf(" (edition %d)", n)
+		}
+		if h.Settings.ParkNondeterministic || h.Settings.Edition >= 2 {
 			name += " (parks nondeterministic)"
 		}
 		if n := h.Settings.KeepExecutions; n > 0 {

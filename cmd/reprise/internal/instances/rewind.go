@@ -31,7 +31,8 @@ reason for the failure is gone, for example after you have deployed a fix.
 
 After a guarded rewind, the run parks before it repeats or replaces a step that has
 acted. Then deploy a fix, or rewind it again with a decision. Runs of edition 2 are always
-guarded. For others, give --guarded, --from or a decision. A decision holds for all steps
+guarded, and so are those of Microsoft's SDKs in a task hub of edition 2.
+For others, give --guarded, --from or a decision. A decision holds for all steps
 with that name, also in sub-orchestrations, and you can give several. With its number in
 the plan, it holds for one step of this orchestration; --keep-result needs a name.
 

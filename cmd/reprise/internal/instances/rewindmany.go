@@ -192,6 +192,11 @@ func (r rewind) mayBeGuarded(ctx context.Context, f client.Filter) (bool, error)
 	if r.change.Guard != nil || f.WaitsFor == history.WaitsForDecision.String() {
 		return true, nil
 	}
+	switch hub, err := r.c.TaskHub(ctx); {
+	case errors.Is(err, client.ErrRefused): // the cluster is too old for settings
+	case err != nil || hub.Settings.Edition >= 2:
+		return err == nil, err
+	}
 	uses, err := r.c.CodeInUse(ctx)
 	return slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Edition2 > 0 && (f.Name == "" || u.Name == f.Name) }), err
 }

@@ -1,0 +1,172 @@
+//go:build long
+
+package nodetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// withHubEditions runs f on three nodes with a worker: without an edition, and with edition 2, which is safe.
+func withHubEditions(t *testing.T, f func(t *testing.T, w *testCluster, p *puppet, safe bool)) {
+	for _, edition := range []int{0, 2} {
+		t.Run(fmt.Sprint(edition), func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.configure = func(c *cluster.Config) { c.HubEdition = edition }
+				for _, name := range []string{"n1", "n2", "n3"} {
+					w.start(name, 3)
+				}
+				w.ready()
+				f(t, w, w.puppet("n1", workers.Hello{}), edition == 2)
+			})
+		})
+	}
+}
+
+func failActionOf(errorType string) *dt.OrchestratorAction {
+	a := endAction(history.Failed, "")
+	a.GetCompleteOrchestration().FailureDetails = &dt.TaskFailureDetails{ErrorType: errorType}
+	return a
+}
+
+func TestHubEditionParksCodeThatDoesNotFit(t *testing.T) {
+	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+		ref := w.submit(startOf("script", "order", 0))
+		p.decide(p.next(), taskAction(1, "charge", "1"))
+		p.finish(p.next(), "1")
+		p.decide(p.next(), failActionOf("NonDeterminismError"))
+		if safe {
+			w.untilWhySays(ref, "does not fit the history")
+		} else {
+			w.endsAs(ref, history.Failed, "")
+		}
+	})
+}
+
+func TestHubEditionKeepsEndedRuns(t *testing.T) {
+	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+		ref := w.submit(startOf("script", "order", 0))
+		complete := func() {
+			p.decide(p.next(), endAction(history.Completed, "1"))
+			w.endsAs(ref, history.Completed, "1")
+		}
+		complete()
+		again := startOf("script", "again", 0)
+		again.Instance = ref
+		if _, err := w.nodes["n2"].StartInstance(w.within(time.Minute), again); errors.Is(err, leader.ErrExists) != safe {
+			t.Fatalf("a start without a policy: %v", err)
+		}
+		if safe {
+			again.Identity.ID, again.Reuse = "asks", leader.DefaultReuse()
+			w.submit(again)
+		}
+		complete()
+
+		w.submit(startOf("script", "parent", 0))
+		for try := range int32(2) { // a parent may retry its own child
+			p.decide(p.next(), childAction(try+1, "own"))
+			child := p.next()
+			if id := child.GetOrchestratorRequest().GetInstanceId(); id != "own" {
+				t.Fatalf("try %d of the child gave a turn of %q", try, id)
+			}
+			p.decide(child, failActionOf("Error"))
+		}
+		p.decide(p.next(), childAction(3, "order"))
+		if e := lastNew(p.next()); (e.GetSubOrchestrationInstanceFailed() != nil) != safe {
+			t.Errorf("a child with the ID of another run gave %v", e)
+		}
+	})
+}
+
+func TestHubEditionGuardsRewinds(t *testing.T) {
+	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+		ref, n := w.submit(startOf("script", "order", 0)), w.nodes["n1"]
+		p.decide(p.next(), childAction(1, "pay"))
+		p.decide(p.next(), taskAction(1, "ship", "1"))
+		p.finish(p.next(), "")
+		p.decide(p.next(), taskAction(2, "refund", "1"))
+		p.finish(p.next(), "1")
+		for range 2 {
+			p.decide(p.next(), failActionOf("Error"))
+		}
+		w.endsAs(ref, history.Failed, "")
+		w.crash("n3")
+		preview, err := n.Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind})
+		if p.must(err); preview.Plan.Guarded != safe {
+			t.Errorf("the plan is %+v", preview.Plan)
+		}
+		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		shipped := false
+		for quiet := time.After(10 * time.Second); quiet != nil; {
+			select {
+			case it := <-p.items:
+				if it.GetActivityRequest() != nil {
+					shipped = true
+				} else {
+					p.decide(it)
+				}
+			case <-quiet:
+				quiet = nil
+			}
+		}
+		if shipped == safe {
+			t.Errorf("shipped after the refund: %v", shipped)
+		}
+		if safe {
+			w.untilWhySays(leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
+		}
+	})
+}
+
+func TestHubEditionWaitsForAStoppingWorker(t *testing.T) {
+	withHubEditions(t, func(t *testing.T, w *testCluster, old *puppet, safe bool) {
+		w.submit(startOf("script", "order", 0))
+		old.decide(old.next(), taskAction(1, "charge", "1"), taskAction(2, "mail", "1"))
+		slow, _ := old.next(), old.next()
+		fresh := w.puppet("n2", workers.Hello{})
+		old.leave()
+		if safe {
+			for range 4 { // 28 seconds
+				fresh.getsNothing()
+			}
+			old.finish(slow, "1")
+			if e := lastNew(fresh.next()); e.GetTaskCompleted() == nil {
+				t.Errorf("the late answer gave %v", e)
+			}
+		}
+		if it := fresh.next(); it.GetActivityRequest() == nil {
+			t.Errorf("got %v, want the activity without an answer", it)
+		}
+	})
+}
+
+func TestHubEditionNeedsItsLevel(t *testing.T) {
+	if err := (cluster.Config{Dev: true, HubEdition: 1}).Validate(); !errors.Is(err, cluster.ErrConfig) {
+		t.Errorf("edition 1: %v", err)
+	}
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
+		n := w.start("n1", 1)
+		w.ready()
+		err := n.SetTaskHub(w.within(time.Minute), "shop", &history.HubSettings{Edition: 2})
+		if !errors.Is(err, cluster.ErrNeedsUpgrade) || !strings.Contains(err.Error(), "edition 2") {
+			t.Errorf("set the edition: %v", err)
+		}
+	})
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *cluster.Config) { c.HubEdition = 2 }
+		w.start("a", 0)
+		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
+		w.start("b", 0)
+		w.createsNone("a", 2, "edition 2 needs format level 7")
+	})
+}
