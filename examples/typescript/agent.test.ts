@@ -12,7 +12,7 @@ mock.pace = () => undefined;
 await once(mock.server.listen(0, "127.0.0.1"), "listening");
 const provider = new Provider(`http://127.0.0.1:${(mock.server.address() as AddressInfo).port}`);
 
-const node = await DevNode.start();
+const node = await DevNode.start({ edition: 2 });
 after(async () => {
   await node.stop();
   mock.server.close();
