@@ -129,7 +129,7 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
 				c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
-				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v, unless only the token of the worker has expired", n.pool.LongestGrace())
+				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v, unless it still sends heartbeats, or only the token of the worker has expired", n.pool.LongestGrace())
 			}
 		default:
 			c.OnWorker = onWorker
