@@ -39,11 +39,12 @@ type activityLoad struct {
 func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.bestFor(task.Work())
+	l := p.bestFor(task.Work(), task.Timeout > 0 && !p.cfg.Dev)
 	if l == nil || p.draining {
 		p.noteStarved(task.Work())
 		return nil
 	}
+	beginsAtOnce := l.hasFreeThread()
 	l.places[history.ActivityWork] <- struct{}{} // has room, and nothing else fills it
 	var heartbeatTimeout time.Duration
 	if p.cfg.Dev {
@@ -65,17 +66,19 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.Ac
 	le.inputBytes, le.slot = len(task.Input), l.activities.slots.Take(userOf(task.Work()), l.Limits[history.ActivityWork])
 	le.depth, le.heartbeatTimeout = len(l.places[history.ActivityWork]), heartbeatTimeout
 	p.awaitSilence(l)
-	cancel = func() { p.withdraw(le) }
-	if task.Timeout > 0 {
-		le.withdrawal = time.AfterFunc(task.Timeout, cancel)
+	if beginsAtOnce {
+		p.startTimeout(le)
+	} else if task.Timeout > 0 {
+		l.window.probing = true
+		p.startProbes(l)
 	}
-	return cancel
+	return func() { p.withdraw(le) }
 }
 
 // bestFor returns the worker for an activity; nil if none has room. Call with mu held.
-func (p *Pool) bestFor(activity history.Work) (best *link) {
+func (p *Pool) bestFor(activity history.Work, timed bool) (best *link) {
 	for _, l := range p.links[activity.Hub] {
-		if l.hasRoomFor(activity) && p.cfg.wants(&l.Worker, activity) && (best == nil || l.isBetterThan(best)) {
+		if l.hasRoomFor(activity) && (!timed || l.takesTimed()) && p.cfg.wants(&l.Worker, activity) && (best == nil || l.isBetterThan(best)) {
 			best = l
 		}
 	}
@@ -101,6 +104,9 @@ func keepsReserve(w *history.Worker) bool {
 func (l *link) isBetterThan(other *link) bool {
 	if late := l.timedOutLately(); late != other.timedOutLately() {
 		return !late
+	}
+	if free := l.hasFreeThread(); free != other.hasFreeThread() {
+		return free
 	}
 	a, b := len(l.places[history.ActivityWork]), len(other.places[history.ActivityWork])
 	return a < b || a == b && l.activities.chosen.Before(other.activities.chosen)
@@ -198,7 +204,7 @@ func (p *Pool) offerRoom() {
 
 // mayFindRoom returns false if an activity has workers here, and none would take it. Call with mu held.
 func (p *Pool) mayFindRoom(activity history.Work) bool {
-	return len(p.links[activity.Hub]) == 0 || p.bestFor(activity) != nil
+	return len(p.links[activity.Hub]) == 0 || p.bestFor(activity, false) != nil
 }
 
 // RefuseActivities gives the workers of this node no more activities. It returns how many they still have.

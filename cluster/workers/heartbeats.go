@@ -82,6 +82,7 @@ func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, 
 		}
 		b := &le.link.backlog
 		b.newestAnswered = max(b.newestAnswered, le.number) // so the earlier items have begun, too
+		p.startProbes(le.link)
 		le.renewed = time.Now()
 		p.awaitHeartbeat(le)
 		if limit := le.heartbeatTimeout; limit > 0 {

@@ -114,6 +114,7 @@ func (p *Pool) end(le *lease, r reply) {
 func (p *Pool) unlockAndReply(le *lease, r reply) {
 	done := le.done
 	le.done = nil
+	p.startProbes(le.link)
 	p.mu.Unlock()
 	if done != nil {
 		done(r)

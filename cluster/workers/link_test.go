@@ -100,7 +100,7 @@ func expire(t *testing.T, idp *oidctest.Issuer, file, then string) {
 	} else {
 		pass(3 * time.Minute)
 		must(l.stream.Err())
-		if len(results) > 0 || n.pool.bestFor(history.Work{Hub: testCaller.Hub, Kind: history.ActivityWork}) != nil {
+		if len(results) > 0 || n.pool.bestFor(history.Work{Hub: testCaller.Hub, Kind: history.ActivityWork}, false) != nil {
 			t.Fatal("the worker must keep its activity, and get no other")
 		}
 	}

@@ -50,6 +50,9 @@ type window struct {
 	pace
 	threads int // as far as its limit reveals them
 	size    int
+	// probes is how many attempts with a timeout it gets beyond its threads. probing is set while one of them may wait.
+	probes  int
+	probing bool
 	// Since the worker was last idle: the shortest time for an answer, and the longest between two.
 	shortest, longestGap time.Duration
 	silence              *time.Timer // runs while the worker is full
@@ -58,7 +61,10 @@ type window struct {
 // windowOf returns the first window of a worker that takes at most limit activities.
 func windowOf(agent string, limit int) window {
 	w := window{pace: paceOf(agent, false)}
-	if w.pace == pooledPace {
+	switch w.pace {
+	case serialPace:
+		w.threads = 1
+	case pooledPace:
 		w.threads = limit/100 + 4 // by default, Python has four more than cores
 	}
 	return w
@@ -71,10 +77,16 @@ func (l *link) activityLimit() int {
 
 func (l *link) isFull() bool { return len(l.places[history.ActivityWork]) >= l.activityLimit() }
 
+// isHeldBack reports whether only the node's estimates keep activities from a worker.
+func (l *link) isHeldBack() bool {
+	return l.isFull() && l.activityLimit() < l.Limits[history.ActivityWork] || !l.isFull() && !l.takesTimed()
+}
+
 // resize learns from the answer to an activity. Call it before [backlog.answered], with the pool's mutex held.
 func (l *link) resize(le *lease, now time.Time) {
 	w, took := &l.window, now.Sub(le.began)
 	w.shortest, w.longestGap = min(w.shortest, took), max(w.longestGap, min(took, now.Sub(l.backlog.moved)))
+	l.resizeProbes(le, took)
 	usual := w.shortest
 	if !l.backlog.queues { // one activity has taken that long by itself
 		usual = max(usual, w.longestGap)
@@ -90,7 +102,7 @@ func (l *link) resize(le *lease, now time.Time) {
 // rest forgets what a worker has shown with its last activities: the next ones may take longer. Call with the pool's
 // mutex held.
 func (l *link) rest() {
-	l.window.size, l.window.shortest = 0, math.MaxInt64
+	l.window.size, l.window.shortest, l.window.probes = 0, math.MaxInt64, 1
 	if !l.backlog.queues {
 		l.window.longestGap = 0
 	}
@@ -100,7 +112,7 @@ func (l *link) rest() {
 // an activity.
 func (p *Pool) awaitSilence(l *link) {
 	w := &l.window
-	if !l.isFull() || l.activityLimit() == l.Limits[history.ActivityWork] {
+	if !l.isHeldBack() {
 		return
 	}
 	pause := max(w.pause, 2*w.longestGap)
@@ -115,12 +127,17 @@ func (p *Pool) awaitSilence(l *link) {
 	}
 }
 
-// widen doubles the window of a worker that is still full, unless a step shows that it has a queue.
+// widen doubles the window or the probes of a worker that is still held back, unless a step shows that it has a queue.
 func (p *Pool) widen(l *link) {
 	p.mu.Lock()
-	if l.isFull() && l.ctx.Err() == nil {
+	if l.isHeldBack() && l.ctx.Err() == nil {
 		if l.heldStep(time.Now()) == nil {
-			l.window.size = 2 * l.activityLimit()
+			if l.isFull() {
+				l.window.size = 2 * l.activityLimit()
+			}
+			if !l.takesTimed() {
+				l.window.probes *= 2
+			}
 		}
 		p.awaitSilence(l)
 	}

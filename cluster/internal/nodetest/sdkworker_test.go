@@ -52,15 +52,21 @@ type naps struct {
 	Takes time.Duration
 }
 
+// taggedNaps adds tags for the activities.
+type taggedNaps struct {
+	naps
+	Tags map[string]string
+}
+
 // sdkWorker starts a worker, and waits until all nodes know it.
-func (w *testCluster) sdkWorker(node string, like sdk) *sdkWorker {
+func (w *testCluster) sdkWorker(node string, like sdk, changes ...func(*testworker.Worker)) *sdkWorker {
 	ctx, kill := context.WithCancel(w.t.Context())
 	s := &sdkWorker{name: "host:" + rand.Text(), kill: kill, meeting: make(chan struct{})}
 	fan := func(activity string) testworker.Func[*testworker.Orchestration] {
-		return testworker.JSON(func(o *testworker.Orchestration, in naps) (int, error) {
+		return testworker.JSON(func(o *testworker.Orchestration, in taggedNaps) (int, error) {
 			var tasks []*testworker.Task
 			for range in.Count {
-				tasks = append(tasks, o.Activity(activity, in))
+				tasks = append(tasks, o.Tagged(activity, in.naps, in.Tags))
 			}
 			for _, task := range tasks {
 				if err := task.Await(new(int)); err != nil {
@@ -72,6 +78,7 @@ func (w *testCluster) sdkWorker(node string, like sdk) *sdkWorker {
 	}
 	worker := &testworker.Worker{
 		Threads: like.threads, Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: like.limit}, Failed: func(error) {},
+		LosesEarlyEnd: like.agent == python.agent,
 		Orchestrators: map[string]testworker.Func[*testworker.Orchestration]{
 			"naps": fan("nap"), "meeting": fan("meet"),
 			"visit": testworker.JSON(func(o *testworker.Orchestration, _ int) (n int, err error) {
@@ -84,6 +91,9 @@ func (w *testCluster) sdkWorker(node string, like sdk) *sdkWorker {
 			s.count(&s.operated, 1)
 			return []byte("1"), nil
 		}},
+	}
+	for _, change := range changes {
+		change(worker)
 	}
 	go worker.Run(ctx, sdkConn{s, w.nodes[node], workers.Caller{Hub: "default", Connection: s.name, Agent: like.agent}})
 	w.until("all nodes know the worker", func() bool {

@@ -48,6 +48,9 @@ func (w *Worker) replay(r *durabletask.OrchestratorRequest) (actions []*durablet
 		}
 		return actions
 	}
+	if w.LosesEarlyEnd && slices.ContainsFunc(o.unread, func(e *durabletask.HistoryEvent) bool { return e.EventId == int32(len(o.tasks)) }) {
+		return nil
+	}
 	end := &durabletask.CompleteOrchestrationAction{OrchestrationStatus: durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED, Result: output}
 	if err != nil {
 		end.OrchestrationStatus, end.FailureDetails = durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED, failureOf(err)

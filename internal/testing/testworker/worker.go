@@ -35,6 +35,9 @@ type Worker struct {
 	// Threads is how many items it handles at a time. The others wait in one queue for all kinds, as in the SDKs
 	// for Python and Java. 0: each item begins at once.
 	Threads int
+	// LosesEarlyEnd answers with no action if the code ends before a step that the history has. Python's SDK does that:
+	// the step takes the end off the list of actions, and an error after the end is ignored.
+	LosesEarlyEnd bool
 	// Failed gets the error of each call that failed, from any goroutine. The worker continues.
 	Failed func(error)
 }
