@@ -169,6 +169,8 @@ type Record struct {
 	moreInherited int64
 	// EditionUnknown is set from that level on if the execution has ended before its first turn.
 	EditionUnknown bool
+	// Quiet is set if a worker has answered the last turn without acting; see quiet.go. It needs format level 7.
+	Quiet bool
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
@@ -191,7 +193,7 @@ func (r *Record) Encode() []byte {
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
-			r.Release != "", len(r.OtherReleases) > 0, r.Home != ""))
+			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -309,6 +311,7 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Text(c, &r.Release)
 	pack.Texts(c, &r.OtherReleases)
 	pack.Text(c, &r.Home)
+	c.Bool(&r.Quiet)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -410,6 +413,7 @@ func (r *Record) String() string {
 	l.number("streams", r.Streams.Count)
 	l.number("writers", r.Streams.Open)
 	l.flag("on-worker", r.Worker != nil)
+	l.flag("quiet", r.Quiet)
 	l.flag("let-fail", r.LetFail)
 	l.flag("adopted-in-first", r.AdoptedInFirst)
 	l.flag("was-unclear", r.WasUnclear)

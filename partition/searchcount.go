@@ -71,7 +71,7 @@ func (q Search) countWaits(r Reader, by history.GroupBy, add func(string, int64)
 	}
 	err = ReadWaitTallies(r, q.Partition, q.Hub, func(w history.Wait, n int64) (bool, error) {
 		switch {
-		case w.Kind == history.WaitsForCheck: // it is no cause
+		case w.Kind == history.WaitsForCheck, w == quietWait: // it is no cause
 		case by == history.GroupByCause:
 			add(w.String(), n)
 		case w == wait:
@@ -92,7 +92,9 @@ func countOne(r Reader, a Address, rec *Record, by history.GroupBy, add func(str
 	case history.GroupByCause:
 		waits, err := ReadWaits(r, a, rec)
 		for _, w := range waits {
-			add(w.String(), 1)
+			if w != quietWait {
+				add(w.String(), 1)
+			}
 		}
 		return err
 	case history.GroupByFailure:

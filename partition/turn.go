@@ -43,6 +43,8 @@ type Turn struct {
 	KeepExecutions int
 	// KeepFormerChildren is set from [history.EditionLevel] on, if the episode continues as new.
 	KeepFormerChildren bool
+	// NotesQuiet is set from that level on, if workers of the Durable Task protocol run the execution.
+	NotesQuiet bool
 
 	choices *history.Guard // set if an operator has decided since the last turn
 }
@@ -112,6 +114,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	noteRelease(r, t)
 	r.noteHome(&t.Episode)
 	r.noteChecks(t)
+	r.noteQuiet(&t)
 	if err := r.noteReleaseNames(&t); err != nil {
 		return Effects{}, err
 	}

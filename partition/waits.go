@@ -44,6 +44,9 @@ func ReadWaits(r Reader, a Address, rec *Record) ([]history.Wait, error) {
 	for _, retry := range rec.Retries {
 		all = append(all, retry.Wait())
 	}
+	if rec.Quiet {
+		all = append(all, quietWait)
+	}
 	if rec.Timers > 0 || rec.StartArmed {
 		add(history.WaitsForTimer, "")
 	}

@@ -59,6 +59,8 @@ type Facts struct {
 	Sections []int32
 	// OnWorker is set if the orchestration runs or ran on workers.
 	OnWorker bool
+	// Quiet is set if such a worker has answered the last turn without acting.
+	Quiet bool
 	// Workers names connected workers that can continue it, if it runs on workers.
 	Workers []string
 	// WorkerOf returns the worker that has a running attempt or episode of the instance; nil if that is not known.

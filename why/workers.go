@@ -47,6 +47,11 @@ func awaitsLostWorker(c history.Cause, f Facts) bool {
 	return f.LostNode != "" && c.Worker == "" && episodeRuns(c)
 }
 
+// mayLackSteps reports whether a wait that is only guessed may be the work of a wrong release.
+func mayLackSteps(c history.Cause, f Facts) bool {
+	return f.Quiet && (c.Kind == history.WaitsForEvent || c.Kind == history.WaitsForTimer && c.Task != nil)
+}
+
 // aboutBacklog says behind what an item waits in its worker.
 func aboutBacklog(w *history.Worker) []string {
 	if w == nil || w.Ahead == 0 {
@@ -72,6 +77,9 @@ func aboutWorkers(c history.Cause, f Facts) (all []string) {
 	}
 	if c.Kind == history.WaitsForTimer && c.Task != nil {
 		all = append(all, "It may also wait for an event: workers do not tell.")
+	}
+	if mayLackSteps(c, f) {
+		all = append(all, "Its code answered its last turn with no action. Code that waits does that, but so does a Python release that lacks its last steps.")
 	}
 	if len(f.Workers) == 0 {
 		return append(all, "It runs on a worker. No connected worker asks for its code.")
@@ -104,9 +112,9 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	case !c.OnWorker:
 		return a.onGoWorker(c)
 	case c.Kind == history.WaitsForEvent:
-		return []Advice{a.findAndRaise()}
+		return a.findAndRaise(f)
 	case c.Kind == history.WaitsForTimer && c.Task != nil: // it may be the time limit of an event
-		return append(a.on(c), a.findAndRaise())
+		return append(a.on(c), a.findAndRaise(f)...)
 	case c.MayLetFail():
 		return []Advice{a.seeWorkers("Start a worker with the release that started it; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
 	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
@@ -125,8 +133,13 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	return nil
 }
 
-func (a advisor) findAndRaise() Advice {
-	return Advice{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}
+func (a advisor) findAndRaise(f Facts) []Advice {
+	all := []Advice{{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}}
+	if f.Quiet {
+		all = append(all, Advice{"If a release was wrong, roll it back. In a task hub of edition 2, the run then continues by itself, unless its code fails. " +
+			"Otherwise raise an event that it does not await", a.command("raise", []string{string(a.id), "wake-up"})})
+	}
+	return all
 }
 
 func (a advisor) seeWorkers(text string) Advice {

@@ -165,6 +165,21 @@ func (d *Directory) AnyOfOtherSDKs(hub history.TaskHub) bool {
 	return false
 }
 
+// OfSDKs returns the IDs of the workers that get turns by the Durable Task protocol, by node and age.
+func (d *Directory) OfSDKs() map[history.TaskHub][]string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := make(map[history.TaskHub][]string)
+	for hub, candidates := range d.byHub {
+		for _, c := range candidates {
+			if c.Go == nil && !d.isDrained(c) && (c.Filter == nil || len(c.Filter[history.OrchestratorWork]) > 0) {
+				all[hub] = append(all[hub], c.ID)
+			}
+		}
+	}
+	return all
+}
+
 // CountHere returns how many workers are connected to this node.
 func (d *Directory) CountHere() int {
 	d.mu.Lock()

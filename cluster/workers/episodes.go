@@ -128,7 +128,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 		case r.answer == nil && fewerEvents(req.Arrived) > 0:
 			done(history.Episode{}, tooManyEventsError(fewerEvents(req.Arrived)))
 		case r.answer == nil:
-			done(e.finish(x, req, x.fail(historyTooLarge(it, req.Arrived[1], r.Limit))))
+			done(e.finish(x, req, x.fail(historyTooLarge(it, req.Arrived[min(1, len(req.Arrived)-1)], r.Limit))))
 		default:
 			x.keepChildIDs(r.episode.Decided)
 			done(e.finish(x, req, r.episode))

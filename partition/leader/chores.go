@@ -87,6 +87,7 @@ func (l *loop) allChores() []chore {
 		{always, l.lanes.due, l.lanes.maintain},
 		{whileThawed.withSpace(), l.indexer.due, l.indexer.step},
 		{always, l.lister.due, l.lister.step},
+		{whileThawed.withSpace(), l.revivals.due, l.revivals.step},
 		{whileThawed, l.retention.due, l.retention.step},
 		{whileThawed, l.hubDeletion.due, l.hubDeletion.step},
 		{whileThawed, l.expiry.due, l.expiry.step},

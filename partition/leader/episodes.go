@@ -132,7 +132,7 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		ep.instances.checkIdle(in)
 	case in.entity != nil:
 		return ep.entities.startNext(in, line)
-	case len(in.messages) == 0:
+	case len(in.messages) == 0 && !in.extraTurn:
 		ep.afterQueries(in)
 	case in.beforeLocal() && in.unapplied > 0:
 		in.wantsTurn = true // it is queued again when its last turn is applied
@@ -284,6 +284,9 @@ func (j *job) handle(l *loop) error {
 	}
 	if len(in.queries) > 0 {
 		defer l.instances.queue(in)
+	}
+	if len(j.messages) == 0 && in.extraTurn {
+		return l.episodes.finishExtra(in, j)
 	}
 	return l.episodes.finish(in, j)
 }

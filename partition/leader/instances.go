@@ -70,6 +70,7 @@ type loadedInstance struct {
 	queued      bool // stands in runnable, or in a [workerLine]
 	inLine      bool // the latter
 	wantsTurn   bool // is to get a turn when it comes first in runnable
+	extraTurn   bool // is to get one even without a message; see [revivals]
 	awaited     bool // as in [goWorkerHints], for its own last episode
 	// queries wait for an answer. If queriesFirst is set, they get it before the next turn.
 	queries      []*query

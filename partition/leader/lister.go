@@ -28,13 +28,16 @@ func (ls *lister) due() time.Duration {
 	switch {
 	case !ls.cfg.Lists():
 		return ls.uptime + settleEvery
-	case !ls.listed || len(ls.lists) > 0 || ls.counts != nil:
+	case !ls.listed || ls.looks():
 		return atOnce
 	case !ls.state.Moving:
 		return never
 	}
 	return ls.lookAt
 }
+
+// looks reports whether a look at the moving instances is under way.
+func (ls *lister) looks() bool { return len(ls.lists) > 0 || ls.counts != nil }
 
 // step lists a page of instances.
 func (ls *lister) step() error {

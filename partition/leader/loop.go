@@ -25,6 +25,7 @@ type loop struct {
 	episodes     episodes
 	parking      parking
 	trials       trials
+	revivals     revivals
 	workerScan   workerScan
 	workerLines  workerLines
 	memoryLines  memoryLines
@@ -105,6 +106,7 @@ func newLoop(cfg Config) *loop {
 	l.cuts = cuts{base: b}
 	l.indexer = indexer{base: b}
 	l.lister = lister{base: b, instances: &l.instances}
+	l.revivals = revivals{base: b, instances: &l.instances, lister: &l.lister}
 	l.purger = purger{base: b, instances: &l.instances, reader: &l.readers.state}
 	l.expiry = expiry{sweeper: sweeper{base: b, purger: &l.purger}, sweptAt: make(map[history.TaskHub]time.Duration)}
 	l.retention = retention{sweeper: sweeper{base: b, purger: &l.purger}, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
@@ -260,6 +262,7 @@ func (l *loop) recover() error {
 	}
 	l.tick()
 	l.recoverFreeze(meta)
+	l.revivals.plan()
 	l.state.unbound.recover(l.cfg.Partition, &l.now)
 	if err := partition.DeleteOrphans(&l.state, l.cfg.Partition); err != nil {
 		return err
@@ -326,6 +329,9 @@ func (l *loop) handleFlags() error {
 		if err := l.activities.roomFreed(); err != nil {
 			return err
 		}
+	}
+	if bindings || hubs {
+		l.revivals.plan()
 	}
 	if workers {
 		l.parking.retryOnWorkers()

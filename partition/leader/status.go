@@ -65,6 +65,8 @@ type Instance struct {
 	SuspendReason string    `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
+	// Quiet is set if such a worker has answered the last turn without acting.
+	Quiet bool `msgpack:",omitempty"`
 	// Release and OtherReleases are those of [partition.Record].
 	Release       string   `msgpack:",omitempty"`
 	OtherReleases []string `msgpack:",omitempty"`
@@ -180,7 +182,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
-		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
+		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }
