@@ -1,8 +1,6 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
 import { type ActivityOptions, type CallOptions, tagsOf, withDefaults } from "./options.ts";
-
-/** A part of an orchestrator that gives a T. Run it with yield*. */
-export type Steps<T> = AsyncGenerator<Task<unknown>, T, unknown>;
+import { resultOf, startedIn, type Steps, watched } from "./steps.ts";
 
 /** The name, types and options of an activity. Orchestrators call it, and a Worker binds its function. */
 export class Activity<In, Out> {
@@ -15,12 +13,12 @@ export class Activity<In, Out> {
   }
 
   /** Runs the activity and gives its result: `const out = yield* Charge.call(o, order)`. */
-  async *call(o: OrchestrationContext, input: In, options?: CallOptions): Steps<Out> {
-    return (yield this.start(o, input, options)) as Out;
+  call(o: OrchestrationContext, input: In, options?: CallOptions): Steps<Out> {
+    return watched(o, `the call of "${this.name}"`, () => resultOf(this.start(o, input, options)));
   }
 
-  /** Starts the activity, and returns a task for the SDK's whenAll and whenAny. */
+  /** Starts the activity, and returns a task for resultOf, whenAll and whenAny. */
   start(o: OrchestrationContext, input: In, options?: CallOptions): Task<Out> {
-    return o.callActivity<In, Out>(this.name, input, { tags: tagsOf(withDefaults(this.options, options)) });
+    return startedIn(o, o.callActivity<In, Out>(this.name, input, { tags: tagsOf(withDefaults(this.options, options)) }));
   }
 }

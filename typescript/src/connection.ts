@@ -30,7 +30,7 @@ export interface Request {
 }
 
 /** A node that is silent for this long may be frozen, so the next one gets the request. */
-const answerTimeoutMs = 10_000;
+export const answerTimeoutMs = 10_000;
 
 /** These reasons of the status 429 are decisions, which a repetition would only delay. */
 const refusals = new Set(["queue-full", "limited"]);

@@ -1,9 +1,15 @@
-export { Activity, type Steps } from "./activity.ts";
+export { Activity } from "./activity.ts";
 export type { Attempt } from "./attempt.ts";
 export { Client, type MessageOptions, type StartOptions } from "./client.ts";
 export type { ConnectionOptions } from "./connection.ts";
 export { AttemptCanceled, RepriseDoNotRetry, RepriseHoldLimiter, RepriseRetryAfter, RequestError } from "./errors.ts";
+export { ExternalEvent } from "./event.ts";
 export { type ActivityOptions, type CallOptions, type Duration, inQueue, type Limiter, type Rate } from "./options.ts";
+export { type ChildOptions, Orchestrator } from "./orchestrator.ts";
+export { CompensationError, isOutcomeUnknown, RepriseOutcomeUnknown, RunCanceled, RunFailed } from "./outcomes.ts";
 export type { Change, ReadOptions, StreamReader } from "./reader.ts";
+export type { Run, RunOptions } from "./runs.ts";
+export { Saga, type SagaOptions, type Step, type Undo } from "./saga.ts";
+export { resultOf, shielded, type Steps } from "./steps.ts";
 export { Stream } from "./stream.ts";
 export { Worker } from "./worker.ts";

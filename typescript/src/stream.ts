@@ -1,6 +1,7 @@
 import type { OrchestrationContext } from "@microsoft/durabletask-js";
-import { Activity, type Steps } from "./activity.ts";
+import { Activity } from "./activity.ts";
 import type { Attempt } from "./attempt.ts";
+import type { Steps } from "./steps.ts";
 
 /** The protocol has no step that publishes. But the items of an activity count once, so each Worker binds this one. */
 export const Publish = new Activity<{ stream: string; item: unknown }, undefined>("durabletask.publish", { attempts: 10 });

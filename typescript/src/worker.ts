@@ -1,16 +1,21 @@
-import { TaskHubGrpcWorker, type TaskHubGrpcWorkerOptions } from "@microsoft/durabletask-js";
+import { getName, type OrchestrationContext, TaskHubGrpcWorker, type TaskHubGrpcWorkerOptions, type TOrchestrator } from "@microsoft/durabletask-js";
 import type { Activity } from "./activity.ts";
 import { type Attempt, isEnvelope, Runner } from "./attempt.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
+import { Driver } from "./driver.ts";
 import { RepriseDoNotRetry } from "./errors.ts";
 import { milliseconds, withDefaults } from "./options.ts";
+import type { Orchestrator } from "./orchestrator.ts";
+import { repairsOn } from "./repairs.ts";
 import { Session } from "./session.ts";
+import type { Steps } from "./steps.ts";
 import { Publish } from "./stream.ts";
 
-/** The SDK's worker, with typed activities. By default it takes only the names that it has. */
+/** The SDK's worker, with typed activities and orchestrators. By default it takes only the names that it has. */
 export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
   readonly #runners = new Set<Runner>();
+  readonly #repairsOf = repairsOn(this);
   #session: Session | undefined;
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
@@ -36,6 +41,24 @@ export class Worker extends TaskHubGrpcWorker {
       return runner.run(context.orchestrationId, (attempt) => run(attempt, envelope.input as In)).finally(() => this.#runners.delete(runner));
     });
     return this;
+  }
+
+  /** Gives an orchestrator its function. Its runs get a cancellation as the error RunCanceled. Call it before start. */
+  bindOrchestrator<In, Out>(orchestrator: Orchestrator<In, Out>, run: (o: OrchestrationContext, input: In) => Steps<NoInfer<Out>>): this {
+    super.addNamedOrchestrator(orchestrator.name, this.#driven(run, true));
+    return this;
+  }
+
+  override addOrchestrator(run: TOrchestrator): string {
+    return this.addNamedOrchestrator(getName(run), run);
+  }
+
+  override addNamedOrchestrator(name: string, run: TOrchestrator): string {
+    return super.addNamedOrchestrator(name, this.#driven(run, false));
+  }
+
+  #driven(run: TOrchestrator, hasDescriptor: boolean): TOrchestrator {
+    return (o, input) => new Driver(o, this.#repairsOf(o), hasDescriptor).run(() => run(o, input));
   }
 
   /** A worker can start again after a stop. If that has not ended yet, this waits for it. */
