@@ -1,5 +1,4 @@
 import { type OrchestrationContext, Task, TaskFailedError, type TaskOptions } from "@microsoft/durabletask-js";
-import type { RuntimeOrchestrationContext } from "@microsoft/durabletask-js/dist/worker/runtime-orchestration-context.js";
 import { RunCanceled } from "./outcomes.ts";
 import type { Repairs } from "./repairs.ts";
 import type { Steps } from "./steps.ts";
@@ -129,7 +128,7 @@ export class Driver {
 /** A new run claims edition 2 in a wrapper around its custom status. The server confirms that with an event in each replay. */
 function claimEdition(o: OrchestrationContext): boolean {
   if (o.isReplaying && o.waitForExternalEvent("reprise.edition").result !== 2) return false;
-  const context = o as RuntimeOrchestrationContext;
+  const context = o as unknown as { getCustomStatus(): string | undefined };
   const status = context.getCustomStatus.bind(context);
   context.getCustomStatus = () => {
     const json = status();

@@ -1,8 +1,5 @@
 import type { OrchestrationContext, TaskHubGrpcWorker } from "@microsoft/durabletask-js";
 import type { HistoryEvent, OrchestratorRequest } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
-import type { RuntimeOrchestrationContext } from "@microsoft/durabletask-js/dist/worker/runtime-orchestration-context.js";
-
-const marker = "durabletask.repaired";
 
 /**
  * Decides whether to repair a fault at which the SDK alone would go on wrongly. A history that has passed a fault must
@@ -12,7 +9,7 @@ const marker = "durabletask.repaired";
 export class Repairs {
   readonly #o: OrchestrationContext;
   readonly #history: HistoryEvent[];
-  #recorded: number | undefined;
+  #sent: Set<string | undefined> | undefined;
   #faults = 0;
   #state: "off" | "unrecorded" | "on" = "off";
 
@@ -24,24 +21,24 @@ export class Repairs {
   /** Call it at each fault. */
   apply(): boolean {
     if (this.#state !== "off") return true;
-    this.#recorded ??= Number(this.#history.find((event) => event.getEventsent()?.getName() === marker)?.getEventsent()?.getInput()?.getValue());
-    if (++this.#faults !== this.#recorded && this.#o.isReplaying && !this.#isRewoundToHere()) return false;
+    this.#faults++;
+    this.#sent ??= new Set(this.#history.map((event) => event.getEventsent()?.getName()));
+    if (this.#o.isReplaying && !this.#sent.has(this.#marker())) return false;
     this.#state = "unrecorded";
     return true;
   }
 
-  /** Call it before each wait. A run that ends at its fault needs no record. */
+  /** Call it before each wait. A run that ends at its fault needs no record: a rewind removes that turn. */
   record(): void {
     if (this.#state !== "unrecorded") return;
     this.#state = "on";
-    this.#o.sendEvent(this.#o.instanceId, marker, this.#faults);
-    this.#o.waitForExternalEvent(marker);
+    this.#o.sendEvent(this.#o.instanceId, this.#marker());
+    this.#o.waitForExternalEvent(this.#marker());
   }
 
-  /** A rewind can keep a failure, and remove all that the run did about it. */
-  #isRewoundToHere(): boolean {
-    const lastAction = (this.#o as RuntimeOrchestrationContext)._sequenceNumber;
-    return this.#history.some((event) => event.hasExecutionrewound()) && this.#history.every((event) => event.getEventid() <= lastAction);
+  /** The number is in the name, because workers do not get the data of sent events back. */
+  #marker(): string {
+    return `durabletask.repaired.${this.#faults}`;
   }
 }
 
@@ -55,8 +52,5 @@ export function repairsOn(worker: TaskHubGrpcWorker): (o: OrchestrationContext) 
     turns.set(id, turn);
     return execute(turn, ...rest).finally(() => turns.get(id) === turn && turns.delete(id));
   };
-  return (o) => {
-    const turn = turns.get(o.instanceId);
-    return new Repairs(o, turn?.getPasteventsList().concat(turn.getNeweventsList()) ?? []);
-  };
+  return (o) => new Repairs(o, turns.get(o.instanceId)?.getPasteventsList() ?? []);
 }

@@ -1,7 +1,6 @@
 // What this package knows about the tasks of the SDK beyond their documented methods.
 import { type OrchestrationContext, Task, TimerTask } from "@microsoft/durabletask-js";
 import type { CompositeTask } from "@microsoft/durabletask-js/dist/task/composite-task.js";
-import type { RuntimeOrchestrationContext } from "@microsoft/durabletask-js/dist/worker/runtime-orchestration-context.js";
 
 /** Waits for a condition. The SDK asks again whenever any task has ended. */
 export class Until extends Task<unknown> {
@@ -19,7 +18,7 @@ export class Until extends Task<unknown> {
 
 const isGroup = (task: Task<unknown>): task is CompositeTask<unknown> => "_tasks" in task;
 const isWhenAll = (task: Task<unknown>): boolean => "pendingTasks" in task;
-const waitsOf = (o: OrchestrationContext): Record<string, Task<unknown>[]> => (o as RuntimeOrchestrationContext)._pendingEvents;
+const waitsOf = (o: OrchestrationContext) => (o as unknown as { _pendingEvents: Record<string, Task<unknown>[]> })._pendingEvents;
 
 /** Reports whether a task has ended, or should have. The SDK tells only the newest whenAll or whenAny of a task's end. */
 export function isDue(task: Task<unknown>): boolean {

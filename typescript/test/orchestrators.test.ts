@@ -18,9 +18,9 @@ async function* order(o: OrchestrationContext) {
 
 const both = "start => charge, reserve";
 
-test("a task that has failed before its yield throws, also after a rewind that keeps the failure", async () => {
+test("a task that has failed before its yield throws", async () => {
   for (const host of ["plain", "descriptor"] as const) {
-    await new Turns(host, order).play(both, "fail charge =>", "ok reserve => TaskFailedError", "rewind => TaskFailedError");
+    await new Turns(host, order).play(both, "fail charge =>", "ok reserve => TaskFailedError");
   }
 });
 
@@ -35,8 +35,8 @@ test("a history that went on wrongly replays as recorded, and its next fault is 
     });
     await run.play(both, "fail charge =>", "ok reserve => ship");
     run.host = host;
-    await run.play("rewind =>", "ok ship => charge, reserve", "fail charge =>", "ok reserve => release, durabletask.repaired");
-    await run.play("raise durabletask.repaired =>", `ok release => return "release done"`);
+    await run.play("ok ship => charge, reserve", "fail charge =>", "ok reserve => release, durabletask.repaired.2");
+    await run.play("raise durabletask.repaired.2 =>", `ok release => return "release done"`);
     assert.equal(run.status, undefined);
   }
 });
@@ -77,7 +77,7 @@ test("a whenAll throws for tasks that have already failed, and ends although a w
 
 test("a call without yield* fails before the next step, and says what to write", async () => {
   const mistakes = [
-    async (o: OrchestrationContext) => void (await Charge.call(o, 1)),
+    async (o: OrchestrationContext) => ({ paid: await Charge.call(o, 1) }),
     async function* (o: OrchestrationContext) {
       await Charge.call(o, 1);
       yield* Ship.call(o, 1);
@@ -101,7 +101,7 @@ test("a call without yield* fails before the next step, and says what to write",
     assert.match(run.actions.get("end")?.getCompleteorchestration()?.getFailuredetails()?.getErrormessage() ?? "", /write .*"async function\*"/);
   }
   await new Turns("descriptor", (o) => void Charge.call(o, 1)).play("start => TypeError");
-  await new Turns("plain", async (o) => void (await resultOf(Charge.start(o, 1)))).play("start => charge, TypeError");
+  await new Turns("plain", async (o) => ({ paid: await resultOf(Charge.start(o, 1)) })).play("start => charge, TypeError");
 });
 
 test("a function* runs, and so do calls that are returned or kept for later", async () => {

@@ -50,8 +50,6 @@ export class Turns {
         return events.newTimerFiredEvent(id, new Date(0));
       case "cancel":
         return events.newEventRaisedEvent("reprise.cancel", `{"reason":"why"}`);
-      case "rewind":
-        return new pb.HistoryEvent().setExecutionrewound(new pb.ExecutionRewoundEvent());
       default:
         assert.equal(verb, "raise");
         return events.newEventRaisedEvent(name, "true");
@@ -60,7 +58,7 @@ export class Turns {
 
   async #turn(event: pb.HistoryEvent): Promise<string> {
     const worker = new (this.host === "sdk" ? TaskHubGrpcWorker : Worker)({ logger: new NoOpLogger() });
-    if (this.host === "descriptor") (worker as Worker).bindOrchestrator(new Orchestrator("code"), this.#code);
+    if (this.host === "descriptor" && worker instanceof Worker) worker.bindOrchestrator(new Orchestrator("code"), this.#code);
     else worker.addNamedOrchestrator("code", this.#code);
     const fresh = [events.newOrchestratorStartedEvent(new Date(0)), event];
     const request = new pb.OrchestratorRequest().setInstanceid("id").setPasteventsList(this.#past).setNeweventsList(fresh);
@@ -75,7 +73,7 @@ export class Turns {
     const name = end ? "end" : ((call ?? sent)?.getName() ?? "timer");
     this.actions.set(name, action);
     if (end) return end.getFailuredetails()?.getErrortype() ?? `return ${end.getResult()?.getValue() ?? ""}`;
-    if (sent) this.#past.push(events.newEventSentEvent(id, "id", name, sent.getData()?.getValue()));
+    if (sent) this.#past.push(events.newEventSentEvent(id, "id", name));
     else this.#past.push(call ? events.newTaskScheduledEvent(id, name) : events.newTimerCreatedEvent(id, new Date(0)));
     return name;
   }

@@ -1,0 +1,112 @@
+// These tests run descriptors against a real node.
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { after, test } from "node:test";
+import { InterceptingCall, type Interceptor, status } from "@grpc/grpc-js";
+import { NoOpLogger, whenAny } from "@microsoft/durabletask-js";
+import { Activity, Client, ExternalEvent, Orchestrator, RepriseOutcomeUnknown, Saga } from "../src/index.ts";
+import { DevNode } from "../src/testing.ts";
+
+const node = await DevNode.start();
+const { client } = node;
+after(() => node.stop());
+
+const Charge = new Activity<number, number>("charge", { attempts: 2, backoff: "1ms" });
+const Refund = new Activity<number, unknown>("refund");
+const Approval = new ExternalEvent<boolean>("approval");
+const Pay = new Orchestrator<number, number>("pay");
+const Order = new Orchestrator<number, boolean | undefined>("order");
+const Plain = new Orchestrator<boolean, string>("plain");
+const [declined, lost] = [-1, -2];
+const charges = new EventEmitter();
+const refunds: number[] = [];
+
+await node.startWorker((worker) => {
+  worker.bind(Charge, ({ number }, cents) => {
+    if (cents === lost && number === 1) throw new RepriseOutcomeUnknown("no answer");
+    if (cents < 0) throw new Error("declined");
+    charges.emit(String(cents));
+    return cents;
+  });
+  worker.bind(Refund, (_, cents) => refunds.push(cents));
+  worker.bindOrchestrator(Pay, (o, cents) => Charge.call(o, cents));
+  worker.bindOrchestrator(Order, (o, cents) =>
+    Saga.run(o, async function* (saga) {
+      o.setCustomStatus({ cents });
+      yield* saga.call(Pay, Refund, cents);
+      return yield* Approval.wait(o, { timeout: "1h" });
+    }),
+  );
+  worker.addOrchestrator(async function* plain(o, catches: boolean) {
+    const paid = Charge.start(o, declined);
+    yield whenAny([paid]);
+    yield o.createTimer(0);
+    try {
+      yield paid;
+      return "shipped";
+    } catch {
+      if (!catches) throw new Error("not paid");
+      yield o.createTimer(0);
+      return "caught";
+    }
+  });
+}, { logger: new NoOpLogger() });
+
+test("a start refuses a used ID, or joins its run", async () => {
+  assert.equal(await (await client.start(Pay, "once", 1)).result(), 1);
+  await assert.rejects(client.start(Pay, "once", 2), { status: 409, reason: "exists" });
+  assert.equal(await (await client.start(Pay, "once", 2, { join: true })).result(), 1);
+  await assert.rejects(client.start(Order, "once", 2, { join: true }), { reason: "other-orchestrator" });
+  await assert.rejects(client.result(Order, "once"), { reason: "other-orchestrator" });
+  await assert.rejects(client.result(Pay, "never"), { reason: "not-found" });
+  await assert.rejects(client.start(Pay, "queued", 1, { queue: "none" }), { reason: "no-queue" });
+  // @ts-expect-error The input is a number.
+  await assert.rejects(client.start(Pay, "", "1"), /the ID is empty/);
+});
+
+test("a start whose answer is lost does not take its own run for another", async (t) => {
+  let calls = 0;
+  const loseFirst: Interceptor = (options, next) =>
+    new InterceptingCall(next(options), {
+      start: (metadata, _, go) => go(metadata, { onReceiveStatus: (got, pass) => pass(++calls > 1 ? got : { ...got, code: status.UNAVAILABLE }) }),
+    });
+  const unlucky = new Client({ ...node.connection, options: { interceptors: [loseFirst] } });
+  t.after(() => unlucky.stop());
+  const run = await unlucky.start(Pay, "repeated", 3);
+  assert.deepEqual([calls, await run.result()], [2, 3]);
+});
+
+test("a client whose clock is behind can start", async (t) => {
+  t.mock.method(Date, "now").mock.mockImplementationOnce(() => 1e12);
+  assert.equal(await (await client.start(Pay, "behind", 4)).result(), 4);
+});
+
+test("a repair holds in the replays of a plain run, and after a rewind", async () => {
+  assert.equal(await (await client.start(Plain, "caught", true)).result(), "caught");
+  const run = await client.start(Plain, "rewound", false);
+  await assert.rejects(run.result(), { status: "Failed", message: "not paid" });
+  await client.rewindInstance(run.id, "again");
+  await assert.rejects(run.result(), { status: "Failed", message: "not paid" });
+});
+
+test("a run has typed events and children, and its own custom status", async () => {
+  const run = await client.start(Order, "approved", 5);
+  await assert.rejects(run.result({ signal: AbortSignal.timeout(1) }), { name: "TimeoutError" });
+  await client.raise(run.id, Approval, false);
+  assert.equal(await run.result(), false);
+  assert.equal((await client.getOrchestrationState(run.id))?.serializedCustomStatus, `{"cents":5}`);
+  // @ts-expect-error The data is a boolean.
+  await assert.rejects(client.raise(run.id, Approval, "yes"), { reason: "ended" });
+});
+
+test("a saga refunds after a cancellation or an unknown attempt, but not after a clear failure or a termination", async () => {
+  for (const cents of [declined, lost]) {
+    await assert.rejects((await client.start(Order, `order${cents}`, cents)).result(), { name: "RunFailed", status: "Failed" });
+  }
+  for (const [command, ended, cents] of [["cancel", "Canceled", 6], ["terminate", "Terminated", 7]] as const) {
+    const [, run] = await Promise.all([once(charges, String(cents)), client.start(Order, command, cents)]);
+    await node.command(command, run.id);
+    await assert.rejects(run.result(), { status: ended });
+  }
+  assert.deepEqual(refunds, [lost, 6]);
+});
