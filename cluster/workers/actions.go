@@ -29,6 +29,11 @@ func (p position) episode(m *durabletask.OrchestratorResponse) (history.Episode,
 		CustomStatus: wire.Payload(m.GetCustomStatus()),
 		Worker:       &history.WorkerState{Span: shown(span.GetSpanId().GetValue()), SpanBegan: timeOf(span.GetSpanStartTime())},
 	}
+	if edition, _, err := unwrapStatus(episode.CustomStatus); err != nil {
+		return episode, err
+	} else if edition > 0 {
+		p.LastID = max(p.LastID, 0) // the record of an edition is decision 0
+	}
 	actions, end, err := inOrder(m.GetActions())
 	if err != nil {
 		return episode, err
@@ -225,7 +230,7 @@ func (p *position) complete(episode *history.Episode, a *durabletask.Orchestrato
 	case history.Failed:
 		end.Failure = failureOf(m.GetFailureDetails())
 	case history.ContinuedAsNew:
-		end.NextVersion, ended.CustomStatus = m.GetNewVersion().GetValue(), nil
+		end.NextVersion = m.GetNewVersion().GetValue()
 		for _, e := range m.GetCarryoverEvents() {
 			raised := e.GetEventRaised()
 			if raised == nil {

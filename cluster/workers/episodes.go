@@ -3,11 +3,10 @@ package workers
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -100,12 +99,7 @@ func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execu
 		}
 		x.noteKept(kept)
 	}
-	for _, event := range events {
-		if _, err := x.add(event); err != nil {
-			return nil, err
-		}
-	}
-	return x, nil
+	return x, x.addAll(events)
 }
 
 // step adds the new events to an execution, and calls done with what follows from them. It does not block.
@@ -130,14 +124,18 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 		case r.answer == nil:
 			done(e.finish(x, req, x.fail(historyTooLarge(it, req.Arrived[min(1, len(req.Arrived)-1)], r.Limit))))
 		default:
-			x.keepChildIDs(r.episode.Decided)
-			done(e.finish(x, req, r.episode))
+			if episode, err := x.accept(req, r.episode); err != nil {
+				done(history.Episode{}, err)
+			} else {
+				done(e.finish(x, req, episode))
+			}
 		}
 	})
 }
 
 // finish completes an episode, and keeps its execution for the next one.
 func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode history.Episode) (history.Episode, error) {
+	byCode := episode.Worker != nil
 	episode.Unrecorded = refuseUpdates(req.Arrived)
 	if episode.Worker == nil || episode.Worker.Span == "" {
 		episode.Worker = cmp.Or(req.Worker, &history.WorkerState{ReadsTags: x.readsTags})
@@ -150,14 +148,23 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 	if err := x.armDeadline(&episode); err != nil {
 		return history.Episode{}, err
 	}
+	if x.steps != nil {
+		if err := x.settle(req, &episode, byCode); err != nil {
+			return history.Episode{}, err
+		}
+	}
+	x.passUnknownOn(episode)
 	if episode.Completion() != nil || episode.Empty(req.Arrived) {
 		return episode, nil
 	}
 	for _, decision := range episode.Decided {
 		decision.Time = req.Arrived[0].Time
-		if _, err := x.add(decision); err != nil {
+		if err := x.addAll([]history.Event{decision}); err != nil {
 			return history.Episode{}, err
 		}
+	}
+	if x.steps != nil {
+		episode.InForce = x.steps.ToCheck(true)
 	}
 	x.episodes++
 	e.kept.put(x)
@@ -172,14 +179,12 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 	head := encoder{make([]byte, 0, usualRequestBytes)}
 	head.orchestratorRequest(req.Key, req.Worker)
 	request, past := head.data, x.past
-	for _, e := range req.Arrived {
-		event, err := x.add(e)
-		if err != nil {
-			return nil, err
-		}
-		if event != nil {
-			request = protowire.AppendBytes(protowire.AppendTag(request, newEventsField, protowire.BytesType), event)
-		}
+	if err := x.addAll(req.Arrived); err != nil {
+		return nil, err
+	}
+	for added, tag := x.past[len(past):], protowire.SizeTag(pastEventsField); len(added) > 0; {
+		event, size := protowire.ConsumeBytes(added[tag:])
+		request, added = protowire.AppendBytes(protowire.AppendTag(request, newEventsField, protowire.BytesType), event), added[tag+size:]
 	}
 	return &item{Work: orchestratorWork(req), Request: request, Past: past, Position: x.position, Epoch: req.Key.Epoch, Number: req.Fence.N}, nil
 }
@@ -187,26 +192,18 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 // endWithoutWorker returns the last episode of an execution that no worker should get.
 func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Episode, ends bool) {
 	switch {
-	case x.canceled != nil:
-		return x.cancel(x.canceled.Reason), true
-	case x.deadline.hasPassed(req.Arrived[0].Time):
-		return x.timeOut(), true
+	case x.cleanup.limit.fired:
+		return x.cutCleanup("its cleanup took longer than " + reprise.FinishLimit.String()), true
+	case x.cleanup.failure == nil && x.canceled != nil:
+		return x.cancel(x.canceled.Reason, canceledFailure(x.canceled.Reason)), true
+	case x.cleanup.failure == nil && x.deadline.hasPassed(req.Arrived[0].Time):
+		return x.cancel(deadlineReason, deadlineFailure()), true
 	case x.unreadable != nil:
 		return x.fail(x.unreadable), true
 	case req.TooLarge != "":
 		return x.fail(&history.Failure{Type: history.FailureTooLarge, NonRetriable: true, Message: req.TooLarge}), true
 	}
 	return history.Episode{}, false
-}
-
-// cancel ends an execution, and asks its children to end. The protocol has no way to tell the code.
-func (x *execution) cancel(reason string, causes ...*history.Failure) history.Episode {
-	var bodies []history.Body
-	for _, id := range slices.Sorted(maps.Keys(x.children)) {
-		bodies = append(bodies, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: history.BriefReason(reason)})
-	}
-	f := &history.Failure{Type: history.FailureCanceled, Message: "canceled: " + cmp.Or(reason, "no reason was given"), Inner: causes}
-	return x.decide(append(bodies, &history.ExecutionCompleted{Status: history.Canceled, Failure: f})...)
 }
 
 func (x *execution) fail(f *history.Failure) history.Episode {

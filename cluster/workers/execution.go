@@ -34,6 +34,14 @@ type execution struct {
 	canceled     *history.ExecutionCancelRequested
 	deadline     deadline
 	unreadable   *history.Failure // why no worker can read the history
+
+	isChild bool
+	unknown map[int32]bool // the actions that have failed with an unknown outcome
+
+	steps   *tasktags.Steps // nil before edition 2
+	cleanup cleanup
+	held    map[int32]*heldOutcome // by call
+	graces  map[int32]grace        // by timer
 }
 
 // position says where an execution stands: all that is needed to turn actions into decisions. Copies share their
@@ -110,7 +118,11 @@ func (x *execution) adapt(m *durabletask.HistoryEvent) bool {
 // follow notes what an event means for later actions. m is its wire form; nil if [encodesByHand].
 func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 	p := &x.position
-	if e.ID != history.NoID {
+	switch {
+	case e.ID == history.NoID:
+	case e.Body.Kind() >= history.KindTimerCanceled: // the protocol has no such action
+		p.LastID = e.ID
+	default:
 		p.advance(e.ID, x.sdk.ActionID(e.ID))
 	}
 	if x.readsTags {
@@ -118,11 +130,16 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 	}
 	switch b := e.Body.(type) {
 	case *history.ExecutionStarted:
-		p.Tags, x.deadline.at = b.Tags, b.Deadline
+		p.Tags, x.deadline.at, x.isChild = b.Tags, b.Deadline, b.Parent != nil
 	case *history.TimerCreated:
-		x.deadline.armed = x.deadline.armed || !x.sdk.IsAction(e.ID)
+		if e.TimerName() == history.CleanupLimitTimer {
+			x.cleanup.limit = serverTimer{id: e.ID, armed: true}
+		} else if !x.sdk.IsAction(e.ID) && b.Step == nil {
+			x.deadline.serverTimer = serverTimer{id: e.ID, armed: true}
+		}
 	case *history.TimerFired:
-		x.deadline.fired = x.deadline.fired || !x.sdk.IsAction(b.TimerID)
+		x.deadline.follow(b)
+		x.cleanup.limit.follow(b)
 	case *history.ExecutionCancelRequested:
 		x.canceled = b
 	case *history.ExecutionRewound:
@@ -130,14 +147,19 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		for i, c := range x.keptChildren {
 			x.keptChildren[i].Fingerprint = cmp.Or(c.Fingerprint, x.fingerprints[c.Instance])
 		}
+	case *history.TaskCompleted:
+		delete(x.unknown, x.sdk.ActionID(b.TaskID))
 	case *history.TaskFailed:
+		x.showOutcome(b.TaskID, b.Failure, m.GetTaskFailed().GetFailureDetails())
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.SubOrchestrationInstanceCreated:
 		x.children[e.ID] = true
 		x.keptChildren = slices.DeleteFunc(x.keptChildren, func(c history.KeptChild) bool { return c.Instance == b.Instance })
 	case *history.SubOrchestrationInstanceCompleted:
+		delete(x.unknown, x.sdk.ActionID(b.TaskID))
 		delete(x.children, b.TaskID)
 	case *history.SubOrchestrationInstanceFailed:
+		x.showOutcome(b.TaskID, b.Failure, m.GetSubOrchestrationInstanceFailed().GetFailureDetails())
 		delete(x.children, b.TaskID)
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.EntityLockRequested:

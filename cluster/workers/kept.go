@@ -25,7 +25,9 @@ func newKeptExecutions() *keptExecutions {
 }
 
 // bytes returns about how much memory an execution takes.
-func (x *execution) bytes() int { return 1024 + cap(x.past) + 16*len(x.children) + x.calls.Bytes() }
+func (x *execution) bytes() int {
+	return 1024 + cap(x.past) + 16*(len(x.children)+len(x.unknown)) + x.calls.Bytes() + x.steps.Bytes() + x.heldBytes()
+}
 
 // take removes an execution and returns it; nil if it is not there.
 func (k *keptExecutions) take(key leader.ExecutionKey) *execution {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -48,7 +49,8 @@ func (e *Executor) setOptions(x *execution, decided []history.Event) error {
 // warnOfUnknownTags logs a tag of a new execution that looks like a setting, and is none.
 func (e *Executor) warnOfUnknownTags(key leader.ExecutionKey, tags map[string]string) {
 	for name := range tags {
-		if name != history.QueueTag && name != history.QueueKeyTag && name != schedule.TimeTag && strings.HasPrefix(strings.ToLower(name), "reprise.") && e.mayWarnOfTag() {
+		if name != history.QueueTag && name != history.QueueKeyTag && name != schedule.TimeTag && !tasktags.IsSagaTag(name) &&
+			strings.HasPrefix(strings.ToLower(name), "reprise.") && e.mayWarnOfTag() {
 			e.cfg.Log.Warn("ignored an unknown tag of an instance", "taskhub", string(key.Hub), "instance", string(key.Instance), "tag", shown(name))
 		}
 	}

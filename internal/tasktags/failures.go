@@ -9,16 +9,28 @@ import (
 
 // The reserved types of failures. SDKs send the name of the error's class, some with its namespace or outer class.
 const (
-	doNotRetry  = "RepriseDoNotRetry"
-	retryAfter  = "RepriseRetryAfter"
-	holdLimiter = "RepriseHoldLimiter"
+	doNotRetry     = "RepriseDoNotRetry"
+	retryAfter     = "RepriseRetryAfter"
+	holdLimiter    = "RepriseHoldLimiter"
+	outcomeUnknown = "RepriseOutcomeUnknown"
+	canceled       = "RepriseCanceled"
 )
+
+func className(f *history.Failure) string { return f.Type[strings.LastIndexAny(f.Type, ".+$")+1:] }
+
+// IsCanceled reports whether an orchestrator passes its cancellation on with f, which may be nil.
+func IsCanceled(f *history.Failure) bool { return f != nil && className(f) == canceled }
+
+// IsUnknown reports whether a call that has failed with f may have had its effect.
+func IsUnknown(f *history.Failure) bool { return f.OutcomeUnclear() && !f.NotBegun() }
 
 // Marked returns the failure of an attempt with the marks that its type stands for. Causes do not count: Python names
 // any error that was being handled as the cause of the next one.
 func Marked(f *history.Failure) *history.Failure {
 	marked := *f
-	switch name := f.Type[strings.LastIndexAny(f.Type, ".+$")+1:]; name {
+	switch name := className(f); name {
+	case outcomeUnknown:
+		marked.MayHaveActed = true
 	case doNotRetry:
 		marked.NonRetriable = true
 	case retryAfter, holdLimiter:

@@ -14,12 +14,18 @@ import (
 // errWaiting ends a step: the history does not have the outcome of a task yet.
 var errWaiting = errors.New("the task has not ended")
 
+var errCanceled = errors.New("the run was canceled")
+
+// Waits reports whether an error of [Task.Await] only ends the step.
+func Waits(err error) bool { return errors.Is(err, errWaiting) }
+
 // Orchestration is one replay of an orchestrator. It is not safe for concurrent use.
 type Orchestration struct {
 	request *durabletask.OrchestratorRequest
 	unread  []*durabletask.HistoryEvent
 	tasks   []*Task          // by the ID of their action
 	calls   map[string]int32 // the actions of calls to entities, by request ID
+	err     error
 }
 
 // Task is an activity, a child or a call to an entity.
@@ -59,6 +65,9 @@ func (w *Worker) replay(r *durabletask.OrchestratorRequest) (actions []*durablet
 		Id: int32(len(o.tasks)), OrchestratorActionType: &durabletask.OrchestratorAction_CompleteOrchestration{CompleteOrchestration: end},
 	}}
 }
+
+// Err returns an error once the code was told of its cancellation.
+func (o *Orchestration) Err() error { return o.err }
 
 // Activity starts an activity.
 func (o *Orchestration) Activity(name string, input any) *Task { return o.Tagged(name, input, nil) }
@@ -130,6 +139,11 @@ func (o *Orchestration) apply(e *durabletask.HistoryEvent) error {
 	switch b := e.EventType.(type) {
 	case *durabletask.HistoryEvent_OrchestratorStarted:
 		return nil
+	case *durabletask.HistoryEvent_EventRaised:
+		if b.EventRaised.Name == "reprise.cancel" {
+			o.err = errCanceled
+			return nil
+		}
 	case *durabletask.HistoryEvent_TaskScheduled:
 		return o.record(e.EventId, b.TaskScheduled.Name)
 	case *durabletask.HistoryEvent_SubOrchestrationInstanceCreated:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -38,6 +39,8 @@ type Worker struct {
 	// LosesEarlyEnd answers with no action if the code ends before a step that the history has. Python's SDK does that:
 	// the step takes the end off the list of actions, and an error after the end is ignored.
 	LosesEarlyEnd bool
+	// Edition is stated in each turn, unless it is 0.
+	Edition int
 	// Failed gets the error of each call that failed, from any goroutine. The worker continues.
 	Failed func(error)
 }
@@ -132,6 +135,7 @@ func (w *Worker) answer(ctx context.Context, node durabletask.TaskHubSidecarServ
 	case *durabletask.WorkItem_OrchestratorRequest:
 		_, err = node.CompleteOrchestratorTask(ctx, &durabletask.OrchestratorResponse{
 			InstanceId: r.OrchestratorRequest.InstanceId, Actions: w.replay(r.OrchestratorRequest), CompletionToken: item.CompletionToken,
+			CustomStatus: w.status(),
 		})
 	case *durabletask.WorkItem_ActivityRequest:
 		_, err = node.CompleteActivityTask(ctx, w.runActivity(ctx, r.ActivityRequest, item.CompletionToken))
@@ -142,6 +146,13 @@ func (w *Worker) answer(ctx context.Context, node durabletask.TaskHubSidecarServ
 		err = fmt.Errorf("unexpected request %T", r)
 	}
 	return err
+}
+
+func (w *Worker) status() *wrapperspb.BytesValue {
+	if w.Edition == 0 {
+		return nil
+	}
+	return wrapperspb.Bytes(fmt.Appendf(nil, `{"reprise.edition":%d}`, w.Edition))
 }
 
 func (w *Worker) runActivity(ctx context.Context, r *durabletask.ActivityRequest, token string) *durabletask.ActivityResponse {
@@ -192,6 +203,9 @@ func run[C any](code map[string]Func[C], name string, c C, input *wrapperspb.Byt
 func failureOf(err error) *durabletask.TaskFailureDetails {
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, errCanceled) {
+		return &durabletask.TaskFailureDetails{ErrorType: "RepriseCanceled"}
 	}
 	return &durabletask.TaskFailureDetails{ErrorType: "Error", ErrorMessage: err.Error()}
 }

@@ -1,0 +1,115 @@
+package workers
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tasktags"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// cleanup is what follows a cancellation or a time limit in edition 2.
+type cleanup struct {
+	failure *history.Failure // with which the execution ends; nil until the code is told
+	reason  string
+	limit   serverTimer
+}
+
+func canceledFailure(reason string, causes ...*history.Failure) *history.Failure {
+	return &history.Failure{Type: history.FailureCanceled, Message: "canceled: " + cmp.Or(reason, "no reason was given"), Inner: causes}
+}
+
+// cancel ends an execution without its code, and asks its children to end.
+func (x *execution) cancel(reason string, f *history.Failure) history.Episode {
+	var bodies []history.Body
+	for _, id := range slices.Sorted(maps.Keys(x.children)) {
+		bodies = append(bodies, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: history.BriefReason(reason)})
+	}
+	return x.decide(append(bodies, &history.ExecutionCompleted{Status: history.Canceled, Failure: f})...)
+}
+
+// tellIfCanceled tells the code of a cancellation in the turn with which events begin. It does so ahead of the turn's
+// results. Otherwise the code could start a step unaware, and the server would take that for cleanup.
+func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error {
+	c := &x.cleanup
+	if x.steps == nil || c.failure != nil {
+		return nil
+	}
+	for _, e := range events {
+		switch b := e.Body.(type) {
+		case history.OrchestratorStarted:
+			return nil
+		case *history.ExecutionCancelRequested:
+			c.reason, c.failure = b.Reason, canceledFailure(b.Reason)
+		case *history.TimerFired:
+			if x.deadline.is(b) {
+				c.reason, c.failure = deadlineReason, deadlineFailure()
+			}
+		}
+		if c.failure != nil {
+			return x.tell(cancelEvent, map[string]any{"reason": c.reason, "timeout": e.Body.Kind() == history.KindTimerFired}, now)
+		}
+	}
+	return nil
+}
+
+// beginCleanup asks the steps of earlier turns to end, and limits the rest of the execution.
+func (x *execution) beginCleanup(episode *history.Episode, now time.Time) error {
+	if x.cleanup.failure == nil || x.cleanup.limit.armed {
+		return nil
+	}
+	reason := history.BriefReason(x.cleanup.reason)
+	for _, id := range slices.Sorted(maps.Keys(x.steps.Open)) {
+		c := x.steps.Open[id]
+		if c.Shielded || x.held[id] != nil {
+			continue
+		}
+		if c.Asked = true; c.Child != "" {
+			x.insert(episode, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: reason}, nil)
+		} else if episode.Completion() == nil {
+			x.insert(episode, &history.TaskCancelRequested{TaskID: id, Reason: reason, Grace: reprise.DefaultGrace}, nil)
+		}
+	}
+	return x.arm(episode, &history.TimerCreated{FireAt: now.Add(reprise.FinishLimit)}, history.Note{Timer: history.CleanupLimitTimer}.Extra())
+}
+
+// cutCleanup ends a canceled execution whose code has not done so.
+func (x *execution) cutCleanup(why string) history.Episode {
+	f := *x.cleanup.failure
+	f.Message += "; the server ended the run, because " + why
+	return x.cancel(x.cleanup.reason, &f)
+}
+
+// settle adds to an episode what the server decides in edition 2. byCode is false if no worker has run it.
+func (x *execution) settle(req *leader.EpisodeRequest, episode *history.Episode, byCode bool) error {
+	for i := range episode.Decided {
+		x.steps.Annotate(&episode.Decided[i])
+	}
+	if now := req.Arrived[0].Time; byCode {
+		if err := cmp.Or(x.beginCleanup(episode, now), x.beginGraces(episode, now)); err != nil {
+			return err
+		}
+	}
+	end := episode.Completion()
+	if end == nil {
+		return nil
+	}
+	if c := x.cleanup; c.failure != nil && (end.Status == history.ContinuedAsNew || tasktags.IsCanceled(end.Failure)) {
+		*end, episode.Carried = history.ExecutionCompleted{Status: history.Canceled, Failure: c.failure}, nil
+	}
+	if req.Overrun != nil { // the leader has dropped something, so the run must fail
+		f := *req.Overrun
+		if byCode = byCode && end.Failure != nil; end.Failure != nil {
+			f.Message += "; then: " + end.Failure.Message
+		}
+		*end, episode.Carried = history.ExecutionCompleted{Status: history.Failed, Failure: f.Bounded()}, nil
+	}
+	if end.Failure != nil {
+		episode.ToCheck = x.steps.ToCheck(!byCode)
+	}
+	return nil
+}

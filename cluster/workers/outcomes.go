@@ -1,0 +1,43 @@
+package workers
+
+import (
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tasktags"
+)
+
+// An SDK hands its code only the type, the message and the stack of a failure. Programs decide by the first two, so
+// the first line of the stack says what is known of the outcome.
+const (
+	unknownLine  = "reprise.outcome=unknown"
+	notBegunLine = "reprise.outcome=not-begun"
+)
+
+// showOutcome notes the failure of a call, and adds the line to its wire form. An earlier try of the action counts, too.
+func (x *execution) showOutcome(decision int32, f *history.Failure, m *durabletask.TaskFailureDetails) {
+	action, line := x.sdk.ActionID(decision), notBegunLine
+	switch {
+	case f == nil:
+		return
+	case x.unknown[action] || tasktags.IsUnknown(f):
+		if x.unknown == nil {
+			x.unknown = make(map[int32]bool)
+		}
+		x.unknown[action], line = true, unknownLine
+	case !f.NotBegun():
+		return
+	}
+	if stack := m.GetStackTrace().GetValue(); stack != "" {
+		line += "\n" + stack
+	}
+	m.StackTrace = wire.FromText(line)
+}
+
+// passUnknownOn marks the failure of a child that has a step with an unknown outcome. SDKs drop the mark when the code
+// passes an error on, so the server cannot tell which error has ended the child.
+func (x *execution) passUnknownOn(episode history.Episode) {
+	if end := episode.Completion(); end != nil && end.Status == history.Failed && x.isChild && len(x.unknown)+len(episode.ToCheck) > 0 {
+		end.Failure.MayHaveActed = true
+	}
+}
