@@ -23,4 +23,5 @@ export default defineConfig(
       ],
     },
   },
+  { files: ["examples/typescript/*.ts"], rules: { "@typescript-eslint/consistent-type-assertions": ["error", { assertionStyle: "never" }] } },
 );

@@ -139,21 +139,13 @@ func tokenOf(role string) string { return "a-token-for-this-test-with-the-role-"
 
 // command returns a program of the example that prefers one node.
 func (a *agentTest) command(ctx context.Context, role string, node int, args ...string) *exec.Cmd {
-	var urls []string
-	for _, n := range a.cluster.Nodes {
-		urls = append(urls, strings.TrimSuffix(n.ConsoleURL(), "/console/"))
-	}
-	addrs := a.cluster.APIAddrs()
-	cmd := a.example.Command(ctx, args...)
-	cmd.Stderr = a.t.Output()
-	cmd.Env = append(os.Environ(), "NODES="+strings.Join(slices.Concat(addrs[node:], addrs[:node]), ","), "HTTP_URLS="+strings.Join(urls, ","),
-		"TASK_HUB="+agentHub, "TOKEN="+tokenOf(role), fmt.Sprintf("MODEL_RATE=%d/1s", permitsPerSecond), fmt.Sprintf("PROVIDER_URL=%s/%d", a.url, node))
+	cmd := exampleCommand(ctx, a.t, a.example, a.cluster, node, args...)
+	cmd.Env = append(cmd.Env, "TASK_HUB="+agentHub, "TOKEN="+tokenOf(role),
+		fmt.Sprintf("MODEL_CALLS_PER_SECOND=%d", permitsPerSecond), fmt.Sprintf("PROVIDER_URL=%s/%d", a.url, node))
 	return cmd
 }
 
 func (a *agentTest) startWorker(i int) {
-	// The input ends when the test does, even if it is killed.
-	const tether = `--import=data:text/javascript,process.stdin.on("end", () => process.exit()).resume()`
 	cmd := a.command(context.Background(), "work", i, tether, "worker.ts")
 	_, err := cmd.StdinPipe()
 	must(a.t, errors.Join(err, cmd.Start()))

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
 import { DevNode } from "@reprise-run/durabletask/testing";
 import { ask, decide, Output, register } from "./agent.ts";
@@ -9,8 +8,7 @@ import { Provider } from "./provider.ts";
 
 const mock = new Mock();
 mock.pace = () => undefined;
-await once(mock.server.listen(0, "127.0.0.1"), "listening");
-const provider = new Provider(`http://127.0.0.1:${(mock.server.address() as AddressInfo).port}`);
+const provider = new Provider(await mock.listen(0));
 
 const node = await DevNode.start({ edition: 2 });
 after(async () => {
@@ -41,6 +39,15 @@ test("an order is refunded only after an approval", async () => {
 
 test("the model learns that a tool has failed", async () => {
   assert.match(await converse("unknown", "Where is order 8?"), /there is no order 8.*changed nothing/);
+});
+
+test("a cancellation during an approval ends the run", async () => {
+  const id = await ask(node.client, "acme", "canceled", "Refund order 42");
+  const reader = node.client.read(id, Output);
+  for await (const change of reader) {
+    if (!change.retract && change.value.kind === "approval") await node.command("cancel", id);
+  }
+  assert.equal(reader.status, "Canceled");
 });
 
 test("half an answer is taken back", async () => {

@@ -1,12 +1,18 @@
 // A support agent for many tenants. docs/develop/typescript.md walks through it.
-import { type OrchestrationContext, whenAny } from "@microsoft/durabletask-js";
-import { Activity, type Client, RepriseDoNotRetry, RepriseHoldLimiter, type Steps, Stream, type Worker } from "@reprise-run/durabletask";
+import type { OrchestrationContext } from "@microsoft/durabletask-js";
+import {
+  Activity, type Client, ExternalEvent, isOutcomeUnknown, Orchestrator, RepriseDoNotRetry, RepriseHoldLimiter,
+  RepriseOutcomeUnknown, RunCanceled, type Steps, Stream, type Worker,
+} from "@reprise-run/durabletask";
 import { Busy, type Call, type Message, type Provider, Refused } from "./provider.ts";
 import { modelRate } from "./settings.ts";
 
 /** A piece of the output. An approval has an ID. */
 export type Part = { kind: "question" | "text" | "tool"; text: string } | { kind: "approval"; text: string; id: string };
 
+const Agent = new Orchestrator<undefined, string>("agent");
+const Question = new ExternalEvent<string>("question");
+const decisionOn = (approval: string) => new ExternalEvent<boolean>(`decided ${approval}`);
 export const Output = new Stream<Part>("output");
 
 const retry = { attempts: 8, timeout: "2m" } as const;
@@ -16,11 +22,10 @@ const UseTool = new Activity<Call, string>("agent.tool", retry);
 /** These tools run without an approval. */
 const harmless = new Set(["find_order"]);
 const maxSteps = 20;
-const approvalSeconds = 3600;
 
 /** Asks the model, and runs the tools that it calls, until it has an answer. */
 async function* agent(o: OrchestrationContext): Steps<string> {
-  const question = (yield o.waitForExternalEvent("question")) as string;
+  const question = yield* Question.wait(o);
   yield* Output.publish(o, { kind: "question", text: question });
   const conversation: Message[] = [{ role: "user", text: question }];
   for (let step = 0; step < maxSteps; step++) {
@@ -28,7 +33,7 @@ async function* agent(o: OrchestrationContext): Steps<string> {
     if (!answer.calls?.length) return answer.text;
     conversation.push(answer);
     for (const call of answer.calls) {
-      const result = yield* use(o, call);
+      const result = yield* use(o, call, `call-${conversation.length}`);
       conversation.push({ role: "tool", text: result });
       yield* Output.publish(o, { kind: "tool", text: `${call.tool}(${call.input}) → ${result}` });
     }
@@ -37,28 +42,25 @@ async function* agent(o: OrchestrationContext): Steps<string> {
 }
 
 /** Runs a tool, if it is harmless or a person approves. The model decides what to do about an error. */
-async function* use(o: OrchestrationContext, call: Call): Steps<string> {
+async function* use(o: OrchestrationContext, call: Call, id: string): Steps<string> {
   try {
-    if (!harmless.has(call.tool)) yield* approve(o, call);
+    if (!harmless.has(call.tool)) yield* approve(o, call, id);
     return yield* UseTool.call(o, call);
   } catch (error) {
-    return `Error: ${(error as Error).message}`;
+    if (error instanceof RunCanceled || !(error instanceof Error)) throw error;
+    return `${isOutcomeUnknown(error) ? "Unknown" : "Error"}: ${error.message}`;
   }
 }
 
-/** Asks a person, and throws unless the answer is yes. */
-async function* approve(o: OrchestrationContext, call: Call): Steps<void> {
-  const id = o.newGuid();
+/** Asks a person, and throws unless the answer is yes. The ID must stay the same in a rewind, which o.newGuid() does not. */
+async function* approve(o: OrchestrationContext, call: Call, id: string): Steps<void> {
   yield* Output.publish(o, { kind: "approval", text: `${call.tool}(${call.input})`, id });
-  const decision = o.waitForExternalEvent(`decided ${id}`);
-  const timer = o.createTimer(approvalSeconds);
-  if ((yield whenAny([decision, timer])) === timer) throw new Error("nobody has approved it in time");
-  timer.cancel();
-  if (decision.getResult() !== true) throw new Error("a person has refused it");
+  const yes = yield* decisionOn(id).wait(o, { timeout: "1h" });
+  if (yes !== true) throw new Error(yes === undefined ? "nobody has approved it in time" : "a person has refused it");
 }
 
 export function register(worker: Worker, provider: Provider): void {
-  worker.addNamedOrchestrator("agent", agent);
+  worker.bindOrchestrator(Agent, agent);
 
   worker.bind(Ask, async (attempt, conversation) => {
     try {
@@ -72,7 +74,7 @@ export function register(worker: Worker, provider: Provider): void {
     try {
       return await provider.runTool(call, key, signal);
     } catch (error) {
-      throw error instanceof Refused ? new RepriseDoNotRetry(error.message) : error;
+      throw error instanceof Refused ? new RepriseDoNotRetry(error.message) : new RepriseOutcomeUnknown(String(error));
     }
   });
 }
@@ -80,11 +82,11 @@ export function register(worker: Worker, provider: Provider): void {
 /** Starts a run in its tenant's queue, and returns its instance ID. A repetition for the same run has no effect. */
 export async function ask(client: Client, tenant: string, run: string, question: string): Promise<string> {
   const id = `${encodeURIComponent(tenant)}:${run}`; // so no tenant can name a run of another
-  await client.startAndRaise("agent", id, "question", question, { queue: "agent.runs", queueKey: tenant, messageId: run });
+  await client.startAndRaise(Agent, id, Question, question, { queue: "agent.runs", queueKey: tenant, messageId: run });
   return id;
 }
 
 /** Answers one approval. A second click has no effect, and cannot approve the next call. */
 export function decide(client: Client, id: string, approval: string, yes: boolean): Promise<void> {
-  return client.raise(id, `decided ${approval}`, yes, { messageId: approval });
+  return client.raise(id, decisionOn(approval), yes, { messageId: approval });
 }

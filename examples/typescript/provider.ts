@@ -19,6 +19,10 @@ export interface Chunk {
   done?: boolean;
 }
 
+function isChunk(value: unknown): value is Chunk {
+  return value instanceof Object && ("text" in value || "done" in value);
+}
+
 /** The model has answered with the status 429. */
 export class Busy extends Error {
   readonly seconds: number;
@@ -50,7 +54,8 @@ export class Provider {
       const lines = (rest + piece).split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) {
-        const chunk = JSON.parse(line) as Chunk;
+        const chunk: unknown = JSON.parse(line);
+        if (!isChunk(chunk)) throw new Error(`the model has sent ${line}`);
         if (chunk.done) return { role: "model", text, calls: chunk.calls };
         text += chunk.text ?? "";
         await onText(chunk.text ?? "");

@@ -1,6 +1,6 @@
 import type { ConnectionOptions, Rate } from "@reprise-run/durabletask";
 
-const { NODES, HTTP_URLS, TASK_HUB, TOKEN, PROVIDER_URL, MODEL_RATE } = process.env;
+const { NODES, HTTP_URLS, TASK_HUB, TOKEN, PROVIDER_URL, MODEL_CALLS_PER_SECOND } = process.env;
 
 /** Without variables, this is the node of "reprise dev". NODES has IPv4 addresses with ports. */
 export const connection: ConnectionOptions = {
@@ -13,4 +13,4 @@ export const connection: ConnectionOptions = {
 export const providerUrl = PROVIDER_URL ?? "http://127.0.0.1:8090";
 
 /** The mock takes ten calls a second. Nine leave a margin. */
-export const modelRate = (MODEL_RATE ?? "9/1s") as Rate;
+export const modelRate: Rate = `${Number(MODEL_CALLS_PER_SECOND ?? 9)}/1s`;

@@ -1,0 +1,21 @@
+// Places an order, and waits for its end: node buy.ts order-1 9000
+import { RunFailed } from "@reprise-run/durabletask";
+import { Checkout } from "./checkout.ts";
+import { client } from "./client.ts";
+
+const [id, cents = ""] = process.argv.slice(2);
+if (!id || !/^\d+$/.test(cents)) {
+  console.error("usage: node buy.ts ORDER CENTS");
+  process.exit(2);
+}
+
+try {
+  const run = await client.start(Checkout, id, { id, cents: Number(cents) }, { join: true });
+  console.log(await run.result());
+} catch (error) {
+  if (!(error instanceof RunFailed)) throw error;
+  console.error(error.message);
+  process.exitCode = 1;
+} finally {
+  await client.stop();
+}
