@@ -10,7 +10,7 @@ import (
 // RetryAt returns when the next attempt of a pending activity begins after one has failed, or
 // false if the activity is not tried again.
 func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, again bool) {
-	if a.Options != nil && a.Options.AtMostOnce && f.Type == history.FailureTimeout {
+	if a.Options != nil && a.Options.AtMostOnce && (f.Type == history.FailureTimeout || f.MayHaveActed) {
 		return time.Time{}, false // the attempt may have had its effect
 	}
 	next, again = a.Retry.Next(a.Attempt, a.First, now, f)

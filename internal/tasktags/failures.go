@@ -14,6 +14,8 @@ const (
 	holdLimiter    = "RepriseHoldLimiter"
 	outcomeUnknown = "RepriseOutcomeUnknown"
 	canceled       = "RepriseCanceled"
+	// Our TypeScript package reports this for a function that it has interrupted, whatever that has done.
+	attemptCanceled = "AttemptCanceled"
 )
 
 func className(f *history.Failure) string { return f.Type[strings.LastIndexAny(f.Type, ".+$")+1:] }
@@ -24,20 +26,23 @@ func IsCanceled(f *history.Failure) bool { return f != nil && className(f) == ca
 // IsUnknown reports whether a call that has failed with f may have had its effect.
 func IsUnknown(f *history.Failure) bool { return f.OutcomeUnclear() && !f.NotBegun() }
 
-// Marked returns the failure of an attempt with the marks that its type stands for. Causes do not count: Python names
-// any error that was being handled as the cause of the next one.
+// Marked returns the failure of an attempt with the marks that its type stands for. Causes count only for an unknown
+// outcome: Python names any error that was being handled as the cause of the next one.
 func Marked(f *history.Failure) *history.Failure {
 	marked := *f
+	for cause := range f.All() {
+		if className(cause) == outcomeUnknown || cause.Type == attemptCanceled {
+			marked.MayHaveActed = true
+		}
+	}
 	switch name := className(f); name {
-	case outcomeUnknown:
-		marked.MayHaveActed = true
 	case doNotRetry:
 		marked.NonRetriable = true
 	case retryAfter, holdLimiter:
 		text, _, _ := strings.Cut(f.Message, ":")
 		wait, err := parse.Duration(text)
 		if err == nil {
-			return f.AskingToWait(wait, name == holdLimiter)
+			return marked.AskingToWait(wait, name == holdLimiter)
 		}
 		marked.Message = "the message of " + name + ` must begin with a duration, as in "30s: busy", but it is: ` + f.Message
 	}

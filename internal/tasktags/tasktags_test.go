@@ -158,3 +158,14 @@ func TestReservedFailures(t *testing.T) {
 		t.Errorf("without a duration: %+v", f)
 	}
 }
+
+func TestUnknownOutcomeOfAnAttempt(t *testing.T) {
+	for typ, want := range map[string]bool{"shop.RepriseOutcomeUnknown": true, "AttemptCanceled": true, "Error": false} {
+		cause := []*history.Failure{{Type: typ}}
+		for _, f := range []*history.Failure{cause[0], {Type: doNotRetry, Inner: cause}, {Type: retryAfter, Message: "1s: busy", Inner: cause}} {
+			if got := Marked(f).MayHaveActed; got != want {
+				t.Errorf("%s in %s: may have acted: %t, want %t", typ, f.Type, got, want)
+			}
+		}
+	}
+}

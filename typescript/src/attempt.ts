@@ -1,6 +1,7 @@
 import { type Connection, isTransient, pause } from "./connection.ts";
 import { asError, AttemptCanceled, RepriseDoNotRetry, RequestError } from "./errors.ts";
 import { type ActivityOptions, milliseconds } from "./options.ts";
+import { RepriseOutcomeUnknown } from "./outcomes.ts";
 import { Writer } from "./writer.ts";
 
 /** What the function of an activity gets beside its input. */
@@ -68,14 +69,17 @@ export class Runner {
 
   async run<T>(instanceId: string, work: (attempt: Attempt) => T | Promise<T>): Promise<T> {
     const { signal } = this.#over;
+    let succeeded = false;
     try {
       const result = await work(this.#attempt(instanceId));
+      succeeded = true;
       await this.#writer.flush();
       // A function may return half a result when it sees the signal.
       signal.throwIfAborted();
+      JSON.stringify(result); // if this fails in the SDK, it looks like an error of the function
       return result;
     } catch (error) {
-      const failure: unknown = signal.aborted ? signal.reason : error;
+      const failure: unknown = signal.aborted || succeeded ? mayHaveActed(asError(signal.reason ?? error)) : error;
       this.#returned.abort();
       if (this.#unsaved !== undefined) await this.#beating;
       if (this.#unsaved !== undefined && !signal.aborted) await this.#beat();
@@ -190,4 +194,10 @@ function failureOf(cause: Error): Error {
   const status = cause instanceof RequestError ? cause.status : 0;
   if (status === 410) return new AttemptCanceled(cause.message, { cause });
   return status === 400 || status === 413 ? new RepriseDoNotRetry(cause.message, { cause }) : cause;
+}
+
+/** Returns a copy of an error that is not the function's own, and so does not say that nothing has happened. */
+function mayHaveActed({ name, message, stack, cause }: Error): Error {
+  const unknown = new RepriseOutcomeUnknown("the function may have had its effect", { cause });
+  return Object.assign(new Error(message, { cause: unknown }), { name, stack });
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { type Attempt, Runner } from "../src/attempt.ts";
 import { Connection, type ConnectionOptions } from "../src/connection.ts";
-import { Client, Stream } from "../src/index.ts";
+import { Client, isOutcomeUnknown, Stream } from "../src/index.ts";
 import { type ActivityOptions, tagsOf } from "../src/options.ts";
 import { Writer } from "../src/writer.ts";
 
@@ -202,4 +202,11 @@ test("an attempt that fails saves its newest progress first", async () => {
   };
   await assert.rejects(run(cluster, work), /broken/);
   assert.deepEqual(cluster.seen.map((r) => r.body), ['{"token":"t","progress":1}', '{"token":"t","progress":1000}']);
+});
+
+test("only an error of the function says that an attempt has not acted", async () => {
+  await assert.rejects(run(nodes(refusal(410, "stale")), ({ write }) => write("s", 1)), isOutcomeUnknown);
+  await assert.rejects(run(nodes(refusal(413, "too-large")), async ({ write }) => void write("s", 1)), isOutcomeUnknown);
+  await assert.rejects(run(nodes(), async () => 1n), isOutcomeUnknown);
+  await assert.rejects(run(nodes(), () => Promise.reject(new Error("declined"))), (error) => !isOutcomeUnknown(error));
 });
