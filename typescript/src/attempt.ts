@@ -79,7 +79,7 @@ export class Runner {
       JSON.stringify(result); // if this fails in the SDK, it looks like an error of the function
       return result;
     } catch (error) {
-      const failure: unknown = signal.aborted || succeeded ? mayHaveActed(asError(signal.reason ?? error)) : error;
+      const failure = signal.aborted || succeeded ? mayHaveActed(asError(signal.reason ?? error)) : error;
       this.#returned.abort();
       if (this.#unsaved !== undefined) await this.#beating;
       if (this.#unsaved !== undefined && !signal.aborted) await this.#beat();
