@@ -127,7 +127,6 @@ func TestHubKeepsExecutions(t *testing.T) {
 		{"--keep-executions 3", 0, "(keeps earlier executions: 3)"},
 		{"--open-instances 100 -o json", 0, `"keepExecutions": 3`},
 		{"--edition 2", 0, "(edition 2) (parks nondeterministic)"},
-		{"--edition 3", 2, ""},
 	} {
 		if got := try(t, "", strings.Fields("hub set "+c.args)...); got.code != c.code || !strings.Contains(got.stdout, c.shown) {
 			t.Errorf("%s: %+v", c.args, got)

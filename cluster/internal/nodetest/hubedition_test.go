@@ -34,7 +34,7 @@ func withHubEditions(t *testing.T, f func(t *testing.T, w *testCluster, p *puppe
 
 func failActionOf(errorType string) *dt.OrchestratorAction {
 	a := endAction(history.Failed, "")
-	a.GetCompleteOrchestration().FailureDetails = &dt.TaskFailureDetails{ErrorType: errorType}
+	a.GetCompleteOrchestration().FailureDetails = &dt.TaskFailureDetails{ErrorType: errorType, ErrorMessage: "broken"}
 	return a
 }
 
@@ -45,7 +45,7 @@ func TestHubEditionParksCodeThatDoesNotFit(t *testing.T) {
 		p.finish(p.next(), "1")
 		p.decide(p.next(), failActionOf("NonDeterminismError"))
 		if safe {
-			w.untilWhySays(ref, "does not fit the history")
+			w.tells(time.Second, ref, "does not fit the history")
 		} else {
 			w.endsAs(ref, history.Failed, "")
 		}
@@ -122,7 +122,7 @@ func TestHubEditionGuardsRewinds(t *testing.T) {
 			t.Errorf("shipped after the refund: %v", shipped)
 		}
 		if safe {
-			w.untilWhySays(leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
+			w.tells(time.Second, leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
 		}
 	})
 }
