@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -31,7 +32,41 @@ func TestTypeScript(t *testing.T) {
 		}
 	}
 	t.Run("package", func(t *testing.T) { passes(t, source, "test/*.test.ts") })
-	t.Run("packed", func(t *testing.T) { passes(t, packed(ctx, t, source, example), "agent.test.ts") })
+	installed := packed(ctx, t, source, example)
+	t.Run("packed", func(t *testing.T) { passes(t, installed, "agent.test.ts") })
+
+	// These projects are folders of that one, so they share its packages.
+	tsc, err := filepath.Abs(filepath.Join(source.dir, "node_modules/typescript/bin/tsc"))
+	must(t, err)
+	compile := func(t *testing.T, args ...string) {
+		output(t, installed.Command(ctx, append([]string{tsc, "--strict", "--skipLibCheck", "--target", "es2023"}, args...)...))
+	}
+	t.Run("empty projects", func(t *testing.T) {
+		program, err := os.ReadFile("testdata/consumer.ts")
+		must(t, err)
+		must(t, os.CopyFS(installed.dir, fstest.MapFS{
+			"esm/package.json": {Data: []byte(`{"type": "module"}`)}, "esm/main.ts": {Data: program},
+			"cjs/package.json": {Data: []byte(`{}`)}, "cjs/main.ts": {Data: program},
+		}))
+		compile(t, "--module", "commonjs", "--esModuleInterop", "--noEmit", "cjs/main.ts") // ignores "exports"
+		compile(t, "--module", "node16", "esm/main.ts", "cjs/main.ts")
+		t.Setenv("NODE_OPTIONS", "--no-experimental-require-module") // as in Jest
+		passes(t, installed, "{esm,cjs}/main.js")
+	})
+	t.Run("programs of the last release", func(t *testing.T) {
+		releases.NeedHistory(t)
+		last, err := releases.Newest()
+		must(t, err)
+		const tests = "typescript/test/node.test.ts" // the others import private files
+		must(t, releases.Checkout(ctx, last.Commit, installed.dir, "examples/typescript", tests))
+		must(t, os.CopyFS(installed.dir, fstest.MapFS{
+			"typescript/src/index.ts":   {Data: []byte(`export * from "@reprise-run/durabletask";`)},
+			"typescript/src/testing.ts": {Data: []byte(`export * from "@reprise-run/durabletask/testing";`)},
+			"released.json":             {Data: []byte(`{"extends": "./examples/typescript/tsconfig.json", "include": ["examples", "typescript"]}`)},
+		}))
+		compile(t, "--project", "released.json")
+		passes(t, installed, "{examples/typescript/*.test.ts,"+tests+"}")
+	})
 }
 
 // packed returns a copy of the example outside the checkout, with the package installed from the file of "npm pack".
@@ -48,7 +83,7 @@ func packed(ctx context.Context, t *testing.T, source, example Project) Project 
 	archives, err := filepath.Glob(filepath.Join(dir, "*.tgz"))
 	must(t, err)
 	npm(dir, append([]string{"install", "--offline", "--legacy-peer-deps", "--no-audit"}, archives...)...)
-	for _, scope := range []string{"@grpc", "@microsoft"} {
+	for _, scope := range []string{"@grpc", "@microsoft", "@types"} {
 		peers, err := filepath.Abs(filepath.Join(example.dir, "node_modules", scope))
 		must(t, err)
 		must(t, os.Symlink(peers, filepath.Join(dir, "node_modules", scope)))
