@@ -210,7 +210,7 @@ func oldFailure(m *rewind.Mark) *history.Failure {
 	f := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("%q had no result before the rewind, and was not run again", m.Step.Name)}
 	if m.Step.Before == history.WasUnknown {
 		f.Type, f.MayHaveActed = history.FailureOutcomeUnknown, true
-	} else if m.Step.Before == history.WasCanceled {
+	} else if m.Step.Before == history.WasCanceled || m.Step.Before == history.WasNotAsked {
 		f.Type = history.FailureCanceled
 		f = f.AsNotBegun()
 	}

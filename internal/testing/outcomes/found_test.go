@@ -236,3 +236,9 @@ func TestFallbackBetweenTheTriesOfALocalActivity(t *testing.T) {
 	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 7,
 		Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
 }
+
+func TestKeptFailureOfANewStepHasNotBegun(t *testing.T) {
+	both := Step{Do: Parallel, Steps: []Step{step(Charge, Within, Chained, Stubborn), step(Charge, NoUndo)}}
+	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 21,
+		Then: []Repair{{Do: RewindFrom, Back: 1}, {Do: RewindFrom}}, Steps: []Step{step(Charge), both, step(Charge, NoUndo, DownTwice)}}}})
+}
