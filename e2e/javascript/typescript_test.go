@@ -33,7 +33,7 @@ func TestTypeScript(t *testing.T) {
 	}
 	t.Run("package", func(t *testing.T) { passes(t, source, "test/*.test.ts") })
 	installed := packed(ctx, t, source, example)
-	t.Run("packed", func(t *testing.T) { passes(t, installed, "agent.test.ts") })
+	t.Run("packed", func(t *testing.T) { passes(t, installed, "{agent,checkout}.test.ts") })
 
 	// These projects are folders of that one, so they share its packages.
 	tsc, err := filepath.Abs(filepath.Join(source.dir, "node_modules/typescript/bin/tsc"))
