@@ -40,6 +40,8 @@ type Config struct {
 	// Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
 	TakeByWorker   func(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func())
+	// TimeLeftOnWorkers returns in how long such attempts time out; a timeout may begin late there. It may be nil.
+	TimeLeftOnWorkers func() map[leader.AttemptID]time.Duration
 	// HasWorkers reports whether workers on a node may run activities of a task hub. Nil: there are no workers.
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// HadWorkers reports whether any node has workers of a task hub, or had them when it went. It may be nil.

@@ -179,6 +179,10 @@ func (w *Runner) handleRunning(context.Context, peer.NodeID, []byte) ([]byte, er
 // atRisk returns the attempts that run here. It leaves out those whose time limit ends within the grace, those
 // of Go workers, and the short ones of the cluster itself.
 func (w *Runner) atRisk() []Running {
+	var onWorkers map[leader.AttemptID]time.Duration
+	if w.cfg.TimeLeftOnWorkers != nil {
+		onWorkers = w.cfg.TimeLeftOnWorkers()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	groups := make(map[Running]Running)
@@ -188,7 +192,8 @@ func (w *Runner) atRisk() []Running {
 			key.Grace = w.cfg.WorkerStopGrace
 		}
 		age := time.Since(a.began)
-		if a.result != nil || a.task.ForGoWorker || a.task.Timeout > 0 && a.task.Timeout-age <= key.Grace || slices.Contains(w.cfg.Own, a.task.Name) {
+		left := cmp.Or(onWorkers[a.task.Attempt], a.task.Timeout-age)
+		if a.result != nil || a.task.ForGoWorker || a.task.Timeout > 0 && left <= key.Grace || slices.Contains(w.cfg.Own, a.task.Name) {
 			continue
 		}
 		g := cmp.Or(groups[key], key)

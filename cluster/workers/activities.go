@@ -44,7 +44,6 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.Ac
 		p.noteStarved(task.Work())
 		return nil
 	}
-	beginsAtOnce := l.hasFreeThread()
 	l.places[history.ActivityWork] <- struct{}{} // has room, and nothing else fills it
 	var heartbeatTimeout time.Duration
 	if p.cfg.Dev {
@@ -66,11 +65,11 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.Ac
 	le.inputBytes, le.slot = len(task.Input), l.activities.slots.Take(userOf(task.Work()), l.Limits[history.ActivityWork])
 	le.depth, le.heartbeatTimeout = len(l.places[history.ActivityWork]), heartbeatTimeout
 	p.awaitSilence(l)
-	if beginsAtOnce {
+	if l.threads() == 0 {
 		p.startTimeout(le)
 	} else if task.Timeout > 0 {
-		l.window.probing = true
-		p.startProbes(l)
+		l.window.deferred = true
+		p.startTimeouts(l)
 	}
 	return func() { p.withdraw(le) }
 }
@@ -143,9 +142,6 @@ func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leade
 		result.Lost = true
 	case r.failure != nil:
 		result.Failure = r.failure
-	case task.Timeout > 0 && ran >= task.Timeout:
-		result.Failure = &history.Failure{Type: history.FailureTimeout, Code: reprise.ErrTimeout.ErrorCode(),
-			Message: fmt.Sprintf("attempt %d of activity %q took longer than %v", task.Number, task.Name, task.Timeout)}
 	default:
 		result.Failure = &history.Failure{Type: history.FailureCanceled, Code: reprise.ErrCanceled.ErrorCode(),
 			Message: fmt.Sprintf("attempt %d of activity %q was canceled", task.Number, task.Name)}

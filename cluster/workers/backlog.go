@@ -14,6 +14,7 @@ type backlog struct {
 	sent, newestAnswered uint64    // numbers of items; they count from 1
 	moved                time.Time // when it last answered anything, also too late
 	activities           []*lease  // those without an answer, in the order in which they were sent
+	operations           []*lease  // likewise
 	// width is the most items that it has been seen to run at a time; 0 while it has answered in order.
 	width int
 	// queues is set if activities have waited in it, or if its SDK is known for that.
@@ -26,6 +27,8 @@ func (b *backlog) add(le *lease) {
 	le.number = b.sent
 	if le.activity != nil {
 		b.activities = append(b.activities, le)
+	} else if le.mayAct() {
+		b.operations = append(b.operations, le)
 	}
 }
 
@@ -33,6 +36,8 @@ func (b *backlog) add(le *lease) {
 func (b *backlog) remove(le *lease) {
 	if le.activity != nil {
 		b.activities = without(b.activities, le)
+	} else if le.mayAct() {
+		b.operations = without(b.operations, le)
 	}
 }
 
@@ -45,11 +50,13 @@ func (b *backlog) answered(le *lease, now time.Time) {
 }
 
 // ahead counts the activities without an answer that the worker has got before an item.
-func (b *backlog) ahead(le *lease) int {
+func (b *backlog) ahead(le *lease) int { return sentBefore(le, b.activities) }
+
+func sentBefore(le *lease, sent []*lease) int {
 	if !le.sent {
-		return len(b.activities)
+		return len(sent)
 	}
-	n, _ := slices.BinarySearchFunc(b.activities, le.number, func(a *lease, number uint64) int { return cmp.Compare(a.number, number) })
+	n, _ := slices.BinarySearchFunc(sent, le.number, func(a *lease, number uint64) int { return cmp.Compare(a.number, number) })
 	return n
 }
 
@@ -58,6 +65,15 @@ func (b *backlog) overtaken(le *lease) bool { return le.sent && le.number < b.ne
 
 // mayWait reports whether an item may still wait behind activities.
 func (b *backlog) mayWait(le *lease) bool { return !b.overtaken(le) && b.ahead(le) >= max(b.width, 1) }
+
+// hasBegun reports whether a worker has shown that an attempt does not wait in its queue. Each activity and operation
+// holds a thread until it is answered, also after its timeout. Until the first answer or heartbeat, the items of an
+// earlier stream may hold all threads. Call with the pool's mutex held.
+func (l *link) hasBegun(le *lease) bool {
+	b := &l.backlog
+	return le.sent && (l.window.pace == concurrentPace || le.number <= b.newestAnswered ||
+		b.newestAnswered > 0 && b.ahead(le)+sentBefore(le, b.operations) < max(b.width, 1))
+}
 
 // heldStep returns the first step or run of operations that has been behind activities for longer than such items
 // take; nil if there is none. It shows that the worker has one queue. Call with the pool's mutex held.

@@ -77,13 +77,15 @@ func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, 
 	defer p.mu.Unlock()
 	leases := func(id int32) []*lease { return p.byKey[itemKey{t.Hub, history.ActivityWork, t.Instance, id}] }
 	for _, le := range slices.Concat(leases(t.TaskID), leases(uniqueTaskID(t.Execution, t.TaskID))) {
-		if id := le.activity.Attempt; id.Fence != t.Fence || id.Execution != t.Execution || !le.wanted() {
+		if id := le.activity.Attempt; id.Fence != t.Fence || id.Execution != t.Execution || !p.minds(le) {
+			continue
+		}
+		if le.renewed = time.Now(); !le.wanted() { // it only keeps the grace of a worker that stops
 			continue
 		}
 		b := &le.link.backlog
 		b.newestAnswered = max(b.newestAnswered, le.number) // so the earlier items have begun, too
-		p.startProbes(le.link)
-		le.renewed = time.Now()
+		p.startTimeouts(le.link)
 		p.awaitHeartbeat(le)
 		if limit := le.heartbeatTimeout; limit > 0 {
 			return limit, nil
@@ -101,12 +103,13 @@ func (p *Pool) stillBeats(le *lease) bool {
 	return le.renewed.After(le.link.disconnected) && time.Since(le.renewed) < beatGrace
 }
 
-// noteIfBegun starts the heartbeat timeout of an attempt once it cannot wait in its worker's queue any more. Until
-// the first answer or heartbeat, all threads may be busy with the items of an earlier stream. Call with mu held.
+// noteIfBegun starts the timeouts of an attempt that has begun. Call with mu held.
 func (p *Pool) noteIfBegun(le *lease) {
-	l := le.link
-	if le.heartbeatTimeout > 0 && le.heartbeat == nil && le.sent && le.wanted() && promisesHeartbeats(le.activity) &&
-		(l.window.pace == concurrentPace || l.backlog.newestAnswered > 0 && !l.backlog.mayWait(le)) {
+	if le.activity == nil || !le.wanted() || !le.link.hasBegun(le) {
+		return
+	}
+	p.startTimeout(le)
+	if le.heartbeatTimeout > 0 && le.heartbeat == nil && promisesHeartbeats(le.activity) {
 		p.awaitHeartbeat(le)
 	}
 }

@@ -26,7 +26,9 @@ type lease struct {
 
 	// The pool's mutex guards these.
 	done       func(reply) // nil after it was called
-	withdrawal *time.Timer // set for an attempt that has a timeout
+	withdrawal *time.Timer // set once the timeout of an attempt has begun
+	deadline   time.Time   // when that fires
+	withdrawn  time.Time   // since when the worker has it although it has had its reply
 	heartbeat  *time.Timer // set for an attempt with a heartbeat timeout, once it has begun
 	sent       bool        // it has left the queue, and answers can find it
 	number     uint64      // in the order in which the worker has got its items
@@ -97,7 +99,7 @@ func (p *Pool) unlockAndWithdraw(le *lease, failure *history.Failure) {
 	if !le.sent {
 		p.release(le)
 	} else if le.done != nil {
-		le.returned = make(chan struct{})
+		le.returned, le.withdrawn = make(chan struct{}), time.Now()
 	}
 	p.unlockAndReply(le, reply{returned: le.returned, failure: failure})
 }
@@ -114,12 +116,13 @@ func (p *Pool) end(le *lease, r reply) {
 func (p *Pool) unlockAndReply(le *lease, r reply) {
 	done := le.done
 	le.done = nil
-	p.startProbes(le.link)
+	p.startTimeouts(le.link)
+	freesThread := le.mayAct() && le.link.threads() > 0 && le.link.hasFreeThread()
 	p.mu.Unlock()
 	if done != nil {
 		done(r)
 	}
-	if le.Work.Kind == history.ActivityWork {
+	if le.Work.Kind == history.ActivityWork || freesThread {
 		p.offerRoom() // its place or its bytes may be free now
 	}
 }

@@ -61,6 +61,7 @@ func (p *Pool) endOverdue(l *link) {
 	for _, le := range l.backlog.activities {
 		p.noteIfBegun(le)
 	}
+	p.startTimeouts(l)
 	overdue, working := l.overdueLeases(now)
 	if len(l.places[history.ActivityWork]) == 0 && now.Sub(l.backlog.moved) > stallTime {
 		l.rest()
@@ -133,5 +134,12 @@ func (p *Pool) handleOverdue(le *lease, now time.Time, working bool) {
 		return
 	}
 	l.timedOut = now
-	p.unlockAndReply(le, l.refusal(fmt.Sprintf("did not answer within %v", le.patience)))
+	r := l.refusal(fmt.Sprintf("did not answer within %v", le.patience))
+	if le.activity != nil && l.threads() > 0 {
+		l.backlog.width = 0                     // a lost answer has looked like another thread
+		if le.sent && le.activity.Timeout > 0 { // or it could go from one hung worker to the next for ever
+			r = reply{failure: timeoutOf(le.activity)}
+		}
+	}
+	p.unlockAndReply(le, r)
 }

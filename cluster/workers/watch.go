@@ -49,6 +49,12 @@ func (p *Pool) awaits(le *lease) bool {
 	return p.cfg.Ctx.Err() == nil && le.sent && !le.refused && le.mayAct() && (le.activity == nil || le.wanted())
 }
 
+// minds reports whether the end of an item is worth a grace. The next leader wants the answer to operations. In
+// edition 2, the outcome of an attempt is held back until its function has returned. Call with mu held.
+func (p *Pool) minds(le *lease) bool {
+	return le.mayAct() && (le.activity == nil || le.wanted() || p.cfg.settingsOf(le.Work.Hub).Edition >= 2)
+}
+
 // replyOfDisconnected returns the reply for an item whose worker has disconnected.
 func (p *Pool) replyOfDisconnected(le *lease) reply {
 	p.mu.Lock()
@@ -73,7 +79,7 @@ func (p *Pool) grace(le *lease) time.Duration {
 	switch {
 	case !le.sent, le.Work.Kind == history.OrchestratorWork && othersWantIt && !le.link.omitsTokens:
 		return 0
-	case !le.mayAct(), le.activity != nil && !le.wanted(): // the next leader wants the answer to operations
+	case !p.minds(le):
 		return stopGrace
 	case othersWantIt:
 		return p.cfg.graceIn(le.Work.Hub)

@@ -50,9 +50,9 @@ type window struct {
 	pace
 	threads int // as far as its limit reveals them
 	size    int
-	// probes is how many attempts with a timeout it gets beyond its threads. probing is set while one of them may wait.
-	probes  int
-	probing bool
+	// probes is how many attempts with a timeout it gets beyond its threads.
+	probes   int
+	deferred bool // the timeout of an attempt may not have begun
 	// Since the worker was last idle: the shortest time for an answer, and the longest between two.
 	shortest, longestGap time.Duration
 	silence              *time.Timer // runs while the worker is full
@@ -86,12 +86,13 @@ func (l *link) isHeldBack() bool {
 func (l *link) resize(le *lease, now time.Time) {
 	w, took := &l.window, now.Sub(le.began)
 	w.shortest, w.longestGap = min(w.shortest, took), max(w.longestGap, min(took, now.Sub(l.backlog.moved)))
-	l.resizeProbes(le, took)
 	usual := w.shortest
 	if !l.backlog.queues { // one activity has taken that long by itself
 		usual = max(usual, w.longestGap)
 	}
-	if took <= usual*3/2+stallTime || w.pace == concurrentPace {
+	prompt := took <= usual*3/2+stallTime || w.pace == concurrentPace
+	l.resizeProbes(le, prompt)
+	if prompt {
 		w.size = max(w.size, 2*le.depth)
 	} else {
 		w.size = min(w.size, max(l.activityLimit(), le.depth)/2)
@@ -136,7 +137,7 @@ func (p *Pool) widen(l *link) {
 				l.window.size = 2 * l.activityLimit()
 			}
 			if !l.takesTimed() {
-				l.window.probes *= 2
+				l.window.probes = 2 * l.probeLimit()
 			}
 		}
 		p.awaitSilence(l)

@@ -73,7 +73,9 @@ func TestTimedActivitiesGetThroughABacklogOfOthers(t *testing.T) {
 func TestTimedActivitiesExpireInAWorkerThatHangs(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 		w.napper(python)
-		for _, ref := range w.timedNaps(python.threads+1, time.Hour, 2*time.Second) {
+		all := w.timedNaps(python.threads+1, time.Hour, 2*time.Second)
+		time.Sleep(90 * time.Second) // the last one waits for a thread until the node gives the others up
+		for _, ref := range all {
 			w.endsAs(ref, history.Failed, "")
 		}
 	})
