@@ -29,14 +29,20 @@ func (p position) episode(m *durabletask.OrchestratorResponse) (history.Episode,
 		CustomStatus: wire.Payload(m.GetCustomStatus()),
 		Worker:       &history.WorkerState{Span: shown(span.GetSpanId().GetValue()), SpanBegan: timeOf(span.GetSpanStartTime())},
 	}
-	if edition, _, err := unwrapStatus(episode.CustomStatus); err != nil {
+	wrapper, err := unwrapStatus(episode.CustomStatus)
+	if err != nil {
 		return episode, err
-	} else if edition > 0 {
+	}
+	if wrapper.Edition > 0 {
 		p.LastID = max(p.LastID, 0) // the record of an edition is decision 0
 	}
 	actions, end, err := inOrder(m.GetActions())
 	if err != nil {
 		return episode, err
+	}
+	if wrapper.Repaired != nil && end == nil { // nothing replays a last turn: a rewind removes it
+		p.LastID++
+		episode.Decided = append(episode.Decided, history.Event{ID: p.LastID, Body: repairRecord(*wrapper.Repaired)})
 	}
 	failed := end.GetCompleteOrchestration().GetOrchestrationStatus() == durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
 	var refused *history.Failure

@@ -30,31 +30,54 @@ func isReservedEvent(e *history.EventRaised) bool {
 	return strings.EqualFold(e.Name, editionEvent) || strings.EqualFold(e.Name, cancelEvent)
 }
 
-// unwrapStatus returns the edition that a custom status states, or 0, and the status of the user.
-func unwrapStatus(status history.Payload) (int, history.Payload, error) {
-	if !bytes.HasPrefix(status, []byte(`{"reprise.edition":`)) {
-		return 0, status, nil
+// statusWrapper is what a custom status tells the server. At most one of Edition and Repaired is set.
+type statusWrapper struct {
+	Edition  int             `json:"reprise.edition"`
+	Repaired *[2]uint32      `json:"reprise.repaired"` // the first and the last fault
+	Status   json.RawMessage `json:"status"`           // of the user
+}
+
+func statesEdition(status history.Payload) bool {
+	return bytes.HasPrefix(status, []byte(`{"reprise.edition":`))
+}
+
+// unwrapStatus reads a custom status, which need not have a wrapper.
+func unwrapStatus(status history.Payload) (statusWrapper, error) {
+	if !statesEdition(status) && !bytes.HasPrefix(status, []byte(`{"reprise.repaired":`)) {
+		return statusWrapper{Status: json.RawMessage(status)}, nil
 	}
-	var wrapper struct {
-		Edition int             `json:"reprise.edition"`
-		Status  json.RawMessage `json:"status"`
+	var w statusWrapper
+	if err := json.Unmarshal(status, &w); err != nil {
+		return w, fmt.Errorf("read the wrapper of the custom status: %w", err)
 	}
-	if err := json.Unmarshal(status, &wrapper); err != nil {
-		return 0, nil, fmt.Errorf("read the edition in the custom status: %w", err)
+	switch r := w.Repaired; {
+	case r == nil && (w.Edition < 2 || w.Edition > patches.NewestEdition):
+		return w, fmt.Errorf("the custom status states edition %d; want at least 2, and at most %d", w.Edition, patches.NewestEdition)
+	case r != nil && (r[0] < 1 || r[1] < r[0] || w.Edition != 0):
+		return w, fmt.Errorf("the custom status states the repairs %v; want the first and the last, from 1, and no edition", *r)
 	}
-	if wrapper.Edition < 2 || wrapper.Edition > patches.NewestEdition {
-		return 0, nil, fmt.Errorf("the custom status states edition %d; want at least 2, and at most %d", wrapper.Edition, patches.NewestEdition)
+	return w, nil
+}
+
+// offerEdition tells a worker in the first turn that this leader will not ignore its edition, as one of 0.5 would.
+func (x *execution) offerEdition(head *encoder) {
+	if len(x.past) == 0 {
+		head.property(editionEvent, strconv.Itoa(patches.NewestEdition))
 	}
-	return wrapper.Edition, history.Payload(wrapper.Status), nil
 }
 
 // accept returns the episode for the answer of a worker.
-func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) (_ history.Episode, err error) {
-	var stated int
-	if stated, episode.CustomStatus, err = unwrapStatus(episode.CustomStatus); err != nil {
+func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) (history.Episode, error) {
+	wrapper, err := unwrapStatus(episode.CustomStatus)
+	if err != nil {
 		return episode, err
 	}
-	if x.cleanup.failure != nil && stated == 0 { // this code would go on as if nothing had happened
+	if wrapper.Repaired != nil && req.FormatLevel < history.EditionLevel {
+		return episode, mismatchError("the worker has stated repairs, but its work item had no property reprise.repaired")
+	}
+	stated := wrapper.Edition
+	episode.CustomStatus = history.Payload(wrapper.Status)
+	if x.cleanup.failure != nil && stated == 0 { // an operator lets it fail; see [search.mismatchIn]
 		return x.cutCleanup("its code cannot clean up"), nil
 	}
 	if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
@@ -111,7 +134,11 @@ func (x *execution) addAll(events []history.Event) (err error) {
 		}
 		switch b := e.Body.(type) {
 		case *history.PatchApplied:
-			err = x.beginEdition(b, e.Time)
+			if faults, ok := strings.CutPrefix(b.Patch, repairPatch); ok {
+				x.repairs = append(x.repairs, faults)
+			} else {
+				err = x.beginEdition(b, e.Time)
+			}
 		case history.OrchestratorStarted:
 			err = x.tellIfCanceled(events[i+1:], e.Time)
 		}

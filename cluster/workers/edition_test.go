@@ -10,9 +10,23 @@ import (
 
 func TestWrongEditionIsRefused(t *testing.T) {
 	for _, rest := range []string{`1}`, `99}`, `"2"}`, `2`} {
-		if edition, _, err := unwrapStatus(history.Payload(`{"reprise.edition":` + rest)); err == nil {
-			t.Errorf("%s is edition %d", rest, edition)
+		if w, err := unwrapStatus(history.Payload(`{"reprise.edition":` + rest)); err == nil {
+			t.Errorf("%s is edition %d", rest, w.Edition)
 		}
+	}
+}
+
+func TestWrongRepairsAreRefused(t *testing.T) {
+	for _, rest := range []string{`1}`, `null}`, `[]}`, `[2,1]}`, `[-1,1]}`, `[1,1],"reprise.edition":2}`} {
+		if _, err := unwrapStatus(history.Payload(`{"reprise.repaired":` + rest)); err == nil {
+			t.Errorf("%s is accepted", rest)
+		}
+	}
+}
+
+func TestGoldenRepairRecord(t *testing.T) {
+	if got := repairRecord([2]uint32{2, 3}).Patch; got != "durabletask.repaired: 2-3" {
+		t.Errorf("it is stored as %q", got)
 	}
 }
 

@@ -85,6 +85,16 @@ func (e *encoder) orchestratorRequest(key leader.ExecutionKey, w *history.Worker
 	}
 }
 
+// property appends an entry to the properties of an OrchestratorRequest.
+func (e *encoder) property(name, value string) {
+	e.message(7, func() {
+		e.text(1, name)
+		e.message(2, func() { // stringValue is part of a oneof, so it is sent even if it is empty
+			e.data = protowire.AppendString(protowire.AppendTag(e.data, 3, protowire.BytesType), value)
+		})
+	})
+}
+
 // encodesByHand reports whether [encoder.event] can encode an event.
 func encodesByHand(event history.Event) bool {
 	switch b := event.Body.(type) {

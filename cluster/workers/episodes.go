@@ -115,6 +115,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 	}
 	it.run = crashes.OfEpisode(crashes.Workers, req)
 	it.mayPark = req.Worker != nil && !req.LetFail
+	it.cleansUp, it.repaired = x.cleanup.failure != nil, len(x.repairs) > 0
 	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
 		case err != nil:
@@ -178,6 +179,8 @@ const usualRequestBytes = 384
 func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 	head := encoder{make([]byte, 0, usualRequestBytes)}
 	head.orchestratorRequest(req.Key, req.Worker)
+	x.offerEdition(&head)
+	x.listRepairs(&head, req)
 	request, past := head.data, x.past
 	if err := x.addAll(req.Arrived); err != nil {
 		return nil, err

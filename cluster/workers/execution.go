@@ -24,6 +24,7 @@ type execution struct {
 	sdk      wire.SDKHistory
 	past     []byte // see [item].Past; it only grows, so items can share it
 	position position
+	repairs  []string // the faults of each [repairRecord]
 
 	readsTags bool           // see [readsTags]
 	calls     tasktags.Calls // empty unless it does

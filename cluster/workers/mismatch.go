@@ -17,11 +17,14 @@ func (e mismatchError) Unwrap() error { return leader.ErrMismatch }
 // mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history and
 // the task hub parks such instances.
 func (s *search) mismatchIn(c *candidate, r reply) error {
+	if s.item.mayPark && s.item.cleansUp && r.answer != nil && !statesEdition(r.episode.CustomStatus) {
+		return mismatchError(fmt.Sprintf("the run is canceled, but the code of worker %s has no edition, and cannot clean up", c.Name))
+	}
 	end := r.episode.Completion()
 	if !s.item.mayPark || end == nil || end.Status != history.Failed || !end.Failure.IsSDKMismatch() {
 		return nil
 	}
-	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 {
+	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.repaired {
 		return nil
 	}
 	message := strings.TrimSuffix(history.BriefReason(end.Failure.Message), ".")

@@ -3,6 +3,7 @@ import { RunCanceled } from "./outcomes.ts";
 import type { Repairs } from "./repairs.ts";
 import type { Steps } from "./steps.ts";
 import { catchUp, isDue, isIdle, outcomesOf, Until } from "./tasks.ts";
+import { wrapStatus } from "./turn.ts";
 
 type Code = AsyncGenerator<unknown, unknown> | Generator<unknown, unknown>;
 
@@ -86,10 +87,7 @@ export class Driver {
     // If the yield before gave a value, SDK 0.4.0 takes a task that has already failed for a success.
     if (task.isFailed && afterValue && !this.#mayRepair()) return undefined;
     const over = new Until(() => this.#hasEnded(task) || (this.#isCanceled() && isIdle(this.#o, task)));
-    if (!over.isComplete) {
-      this.#repairs.record();
-      yield over;
-    }
+    if (!over.isComplete) yield over;
     if (!task.isComplete) throw this.#takeCancellation();
     for (const each of outcomesOf(task)) this.seen.add(each);
     // The code will clean up after this failure. A cancellation that came later would refuse its first step.
@@ -128,12 +126,7 @@ export class Driver {
 /** A new run claims edition 2 in a wrapper around its custom status. The server confirms that with an event in each replay. */
 function claimEdition(o: OrchestrationContext): boolean {
   if (o.isReplaying && o.waitForExternalEvent("reprise.edition").result !== 2) return false;
-  const context = o as unknown as { getCustomStatus(): string | undefined };
-  const status = context.getCustomStatus.bind(context);
-  context.getCustomStatus = () => {
-    const json = status();
-    return `{"reprise.edition":2${json === undefined ? "" : `,"status":${json}`}}`;
-  };
+  wrapStatus(o, "reprise.edition", () => 2);
   return true;
 }
 

@@ -1,56 +1,34 @@
-import type { OrchestrationContext, TaskHubGrpcWorker } from "@microsoft/durabletask-js";
-import type { HistoryEvent, OrchestratorRequest } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
+import type { OrchestrationContext } from "@microsoft/durabletask-js";
+import { type Turn, wrapStatus } from "./turn.ts";
 
 /**
  * Decides whether to repair a fault at which the SDK alone would go on wrongly. A history that has passed a fault must
- * replay that way. So a run counts its faults, and sends itself an event with the number of the first repaired one.
- * A run without a fault records nothing, and any worker can replay it.
+ * replay that way, and an old worker may take any turn. So a run counts its faults, and the server records the repaired ones.
  */
 export class Repairs {
   readonly #o: OrchestrationContext;
-  readonly #history: HistoryEvent[];
-  #sent: Set<string | undefined> | undefined;
+  readonly #turn: Turn;
+  /** The first and the last fault of each earlier turn with repairs. Undefined if the server cannot record any. */
+  readonly #recorded: number[][] | undefined;
   #faults = 0;
-  #state: "off" | "unrecorded" | "on" = "off";
+  #stated = false;
 
-  constructor(o: OrchestrationContext, history: HistoryEvent[]) {
+  constructor(o: OrchestrationContext, turn: Turn) {
     this.#o = o;
-    this.#history = history;
+    this.#turn = turn;
+    this.#recorded = turn.repaired?.split(",").map((range) => range.split("-").map(Number));
   }
 
   /** Call it at each fault. */
   apply(): boolean {
-    if (this.#state !== "off") return true;
-    this.#faults++;
-    this.#sent ??= new Set(this.#history.map((event) => event.getEventsent()?.getName()));
-    if (this.#o.isReplaying && !this.#sent.has(this.#marker())) return false;
-    this.#state = "unrecorded";
+    const fault = ++this.#faults;
+    if (this.#o.isReplaying) return this.#recorded?.some(([first = 0, last = 0]) => first <= fault && fault <= last) ?? false;
+    if (!this.#recorded) {
+      this.#turn.warn(`left a fault of the SDK unrepaired in run "${this.#o.instanceId}": upgrade the cluster to format level 7`);
+      return false;
+    }
+    if (!this.#stated) wrapStatus(this.#o, "reprise.repaired", () => [fault, this.#faults]);
+    this.#stated = true;
     return true;
   }
-
-  /** Call it before each wait. A run that ends at its fault needs no record: a rewind removes that turn. */
-  record(): void {
-    if (this.#state !== "unrecorded") return;
-    this.#state = "on";
-    this.#o.sendEvent(this.#o.instanceId, this.#marker());
-    this.#o.waitForExternalEvent(this.#marker());
-  }
-
-  /** The number is in the name, because workers do not get the data of sent events back. */
-  #marker(): string {
-    return `durabletask.repaired.${this.#faults}`;
-  }
-}
-
-/** Returns a function that gives the Repairs for a turn on this worker. The SDK shows an orchestrator no history. */
-export function repairsOn(worker: TaskHubGrpcWorker): (o: OrchestrationContext) => Repairs {
-  const sdk = worker as unknown as { _executeOrchestratorInternal(turn: OrchestratorRequest, ...rest: unknown[]): Promise<void> };
-  const execute = sdk._executeOrchestratorInternal.bind(sdk);
-  const turns = new Map<string, OrchestratorRequest>(); // of two turns of an instance, only the newer one counts
-  sdk._executeOrchestratorInternal = (turn, ...rest) => {
-    const id = turn.getInstanceid();
-    turns.set(id, turn);
-    return execute(turn, ...rest).finally(() => turns.get(id) === turn && turns.delete(id));
-  };
-  return (o) => new Repairs(o, turns.get(o.instanceId)?.getPasteventsList() ?? []);
 }

@@ -6,22 +6,25 @@ import { Driver } from "./driver.ts";
 import { RepriseDoNotRetry } from "./errors.ts";
 import { milliseconds, withDefaults } from "./options.ts";
 import type { Orchestrator } from "./orchestrator.ts";
-import { repairsOn } from "./repairs.ts";
+import { Repairs } from "./repairs.ts";
 import { Session } from "./session.ts";
 import type { Steps } from "./steps.ts";
 import { Publish } from "./stream.ts";
+import { requireEdition, turnsOn } from "./turn.ts";
 
 /** The SDK's worker, with typed activities and orchestrators. By default it takes only the names that it has. */
 export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
   readonly #runners = new Set<Runner>();
-  readonly #repairsOf = repairsOn(this);
+  readonly #turnOf = turnsOn(this);
+  readonly #descriptors = new Set<string>();
   #session: Session | undefined;
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
     const connection = new Connection(options);
     super(connection.forSdk(withDefaults<TaskHubGrpcWorkerOptions>({ workItemFilters: "auto" }, options)));
     this.#connection = connection;
+    requireEdition(this, this.#descriptors);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
   }
 
@@ -46,6 +49,7 @@ export class Worker extends TaskHubGrpcWorker {
   /** Gives an orchestrator its function. Its runs get a cancellation as the error RunCanceled. Call it before start. */
   bindOrchestrator<In, Out>(orchestrator: Orchestrator<In, Out>, run: (o: OrchestrationContext, input: In) => Steps<NoInfer<Out>>): this {
     super.addNamedOrchestrator(orchestrator.name, this.#driven(run, true));
+    this.#descriptors.add(orchestrator.name);
     return this;
   }
 
@@ -58,7 +62,7 @@ export class Worker extends TaskHubGrpcWorker {
   }
 
   #driven(run: TOrchestrator, hasDescriptor: boolean): TOrchestrator {
-    return (o, input) => new Driver(o, this.#repairsOf(o), hasDescriptor).run(() => run(o, input));
+    return (o, input) => new Driver(o, new Repairs(o, this.#turnOf(o)), hasDescriptor).run(() => run(o, input));
   }
 
   /** A worker can start again after a stop. If that has not ended yet, this waits for it. */

@@ -35,10 +35,40 @@ test("a history that went on wrongly replays as recorded, and its next fault is 
     });
     await run.play(both, "fail charge =>", "ok reserve => ship");
     run.host = host;
-    await run.play("ok ship => charge, reserve", "fail charge =>", "ok reserve => release, durabletask.repaired.2");
-    await run.play("raise durabletask.repaired.2 =>", `ok release => return "release done"`);
+    await run.play("ok ship => charge, reserve", "fail charge =>", "ok reserve => release");
+    await run.play(`ok release => return "release done"`);
     assert.equal(run.status, undefined);
   }
+});
+
+test("old and new workers take turns, and each fault replays as it went", async () => {
+  const run = new Turns("plain", async function* (o) {
+    o.setCustomStatus(7);
+    const paid = Charge.start(o, 1);
+    yield* Reserve.call(o, 1);
+    try {
+      yield paid;
+    } catch {
+      // the code decides the same with and without the repair
+    }
+    yield* order(o);
+  });
+  await run.play(both, "fail charge =>", "ok reserve => charge, reserve");
+  assert.equal(run.status, `{"reprise.repaired":[1,1],"status":7}`);
+  run.host = "sdk";
+  await run.play("fail charge =>", "ok reserve => ship");
+  run.host = "plain";
+  await run.play("ok ship => return");
+});
+
+test("a server of 0.5 gets no wrapper, and no run of a descriptor begins", async () => {
+  const [plain, descriptor] = [new Turns("plain", order), new Turns("descriptor", order)];
+  for (const run of [plain, descriptor]) run.properties.clear();
+  await plain.play(both, "fail charge =>", "ok reserve => ship");
+  assert.equal(plain.status, undefined);
+  await assert.rejects(descriptor.start(), /abandoned/);
+  plain.host = "descriptor";
+  await plain.play("ok ship => return");
 });
 
 test("a run records nothing where the SDK is right", async () => {

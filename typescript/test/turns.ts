@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { NoOpLogger, TaskHubGrpcWorker, type TOrchestrator } from "@microsoft/durabletask-js";
 import pb from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
 import * as events from "@microsoft/durabletask-js/dist/utils/pb-helper.util.js";
+import struct from "google-protobuf/google/protobuf/struct_pb.js";
 import { Orchestrator, Worker } from "../src/index.ts";
 
 /** How the code is registered: on the SDK's own worker, on ours by name, or on ours with a descriptor. */
@@ -11,6 +12,8 @@ export type Host = "sdk" | "plain" | "descriptor";
 export class Turns {
   host: Host;
   status: string | undefined;
+  /** Those of each work item. A server of 0.5 sends none. */
+  readonly properties = new Map([["reprise.edition", "2"], ["reprise.repaired", ""]]);
   /** The newest action of each name. */
   readonly actions = new Map<string, pb.OrchestratorAction>();
   readonly #code: TOrchestrator;
@@ -62,8 +65,11 @@ export class Turns {
     else worker.addNamedOrchestrator("code", this.#code);
     const fresh = [events.newOrchestratorStartedEvent(new Date(0)), event];
     const request = new pb.OrchestratorRequest().setInstanceid("id").setPasteventsList(this.#past).setNeweventsList(fresh);
+    for (const [name, value] of this.properties) request.getPropertiesMap().set(name, new struct.Value().setStringValue(value));
     const answer = pb.OrchestratorResponse.deserializeBinary(await worker.processOrchestratorRequest(request.serializeBinary()));
     this.status = answer.getCustomstatus()?.getValue();
+    const faults = /^{"reprise.repaired":\[(\d+),(\d+)]/.exec(this.status ?? "")?.slice(1).join("-");
+    if (faults) this.properties.set("reprise.repaired", [this.properties.get("reprise.repaired"), faults].filter(Boolean).join());
     this.#past.push(...fresh);
     return answer.getActionsList().map((action) => this.#record(action)).join(", ");
   }

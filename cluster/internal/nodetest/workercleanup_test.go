@@ -135,21 +135,19 @@ func TestSDKCleanupAfterATimeLimitIsBounded(t *testing.T) {
 
 func TestSDKCleanupEnds(t *testing.T) {
 	for name, c := range map[string]struct {
-		decide func(*puppet, *dt.WorkItem, ...*dt.OrchestratorAction)
 		action *dt.OrchestratorAction
 		want   history.Status
 	}{
-		"returns":   {(*puppet).decideIn2, endAction(history.Completed, ""), history.Completed},
-		"fails":     {(*puppet).decideIn2, throwAction("Error"), history.Failed},
-		"continues": {(*puppet).decideIn2, endAction(history.ContinuedAsNew, "0"), history.Canceled},
-		"old code":  {(*puppet).decide, stepAction(2, "ship"), history.Canceled},
+		"returns":   {endAction(history.Completed, ""), history.Completed},
+		"fails":     {throwAction("Error"), history.Failed},
+		"continues": {endAction(history.ContinuedAsNew, "0"), history.Canceled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
 				p.decideIn2(p.next(), childAction(1, "child"))
 				p.decide(p.next())
 				p.cancelRun(ref)
-				c.decide(p, p.turnWith(toldOfCancel), c.action)
+				p.decideIn2(p.turnWith(toldOfCancel), c.action)
 				w.endsAs(ref, c.want, "")
 				w.endsAs(refOf("child"), history.Canceled, "")
 				p.getsNothing()
@@ -200,7 +198,7 @@ func TestSDKEditionWaitsForTheUpgrade(t *testing.T) {
 		pass(time.Minute)
 		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "s", 0))
-		p.decideIn2(p.next(), stepAction(1, "charge"))
+		p.decideIn2(p.turnOffering("edition=2"), stepAction(1, "charge"))
 		p.getsNothing()
 		w.whySays(ref, "edition 2 needs a newer format level")
 		_, err := p.node.UpgradeCluster(w.within(time.Minute))

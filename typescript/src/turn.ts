@@ -1,0 +1,53 @@
+import type { OrchestrationContext, TaskHubGrpcWorker } from "@microsoft/durabletask-js";
+import type { OrchestratorRequest } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
+
+/** What the SDK does not show an orchestrator about its work item. */
+export interface Turn {
+  /** The property reprise.repaired. */
+  repaired: string | undefined;
+  warn(message: string): void;
+}
+
+/** The private members of the SDK's worker that get a work item. */
+interface Internals {
+  _executeOrchestratorInternal(request: OrchestratorRequest, ...rest: unknown[]): Promise<void>;
+  _checkVersionCompatibility(request: OrchestratorRequest): { compatible: boolean; errorType?: string; errorMessage?: string };
+  _logger: { warn(message: string): void };
+}
+
+/** Returns a function that gives the turn that an orchestrator has on this worker. */
+export function turnsOn(worker: TaskHubGrpcWorker): (o: OrchestrationContext) => Turn {
+  const sdk = worker as unknown as Internals;
+  const execute = sdk._executeOrchestratorInternal.bind(sdk);
+  const requests = new Map<string, OrchestratorRequest>(); // of two turns of an instance, only the newer one counts
+  sdk._executeOrchestratorInternal = (request, ...rest) => {
+    const id = request.getInstanceid();
+    requests.set(id, request);
+    return execute(request, ...rest).finally(() => requests.get(id) === request && requests.delete(id));
+  };
+  return (o) => ({
+    repaired: requests.get(o.instanceId)?.getPropertiesMap().get("reprise.repaired")?.getStringValue(),
+    warn: (message) => sdk._logger.warn(message),
+  });
+}
+
+/** Makes the worker log and abandon the first turn of these orchestrators, if the server would ignore their edition. */
+export function requireEdition(worker: TaskHubGrpcWorker, names: ReadonlySet<string>): void {
+  const sdk = worker as unknown as Internals;
+  const check = sdk._checkVersionCompatibility.bind(sdk);
+  sdk._checkVersionCompatibility = (request) => {
+    const name = request.getNeweventsList().find((event) => event.hasExecutionstarted())?.getExecutionstarted()?.getName();
+    if (name === undefined || !names.has(name) || request.getPropertiesMap().has("reprise.edition")) return check(request);
+    return { compatible: false, errorType: "ServerTooOld", errorMessage: `"${name}" needs edition 2: upgrade the cluster to format level 7` };
+  };
+}
+
+/** Tells the server something in a wrapper around the custom status. Call it at most once in a turn. */
+export function wrapStatus(o: OrchestrationContext, key: string, value: () => unknown): void {
+  const context = o as unknown as { getCustomStatus(): string | undefined };
+  const status = context.getCustomStatus.bind(context);
+  context.getCustomStatus = () => {
+    const json = status();
+    return `{"${key}":${JSON.stringify(value())}${json === undefined ? "" : `,"status":${json}`}}`;
+  };
+}
