@@ -57,7 +57,7 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 	if c := d.Local; c != nil && c.Last == d {
 		return w.keptLocal(c)
 	}
-	same, ok := sameness(d.Body, w.Past.Rows[d.Row][0].Time)
+	same, ok := sameness(d.Event, w.Past.Rows[d.Row][0].Time)
 	kind, done := d.Body.Kind(), d.Outcome != nil && rewind.Succeeded(d.Outcome.Body)
 	switch {
 	case !ok:

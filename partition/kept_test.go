@@ -82,7 +82,7 @@ func TestExecutorNamesKeptDecisions(t *testing.T) {
 			t.Fatalf("%+v, %v", all, err)
 		}
 		for _, d := range all {
-			same, _ := sameness(charge(0, string(d.Input)).Body, at(0))
+			same, _ := sameness(charge(0, string(d.Input)), at(0))
 			if hashed := binary.BigEndian.Uint64(d.Ref) == same; hashed != (form == HashedInputs) {
 				t.Errorf("form %d has the key %x", form, d.Ref)
 			}
@@ -129,5 +129,35 @@ func TestManyKeptInputsFitIntoAnEntry(t *testing.T) {
 	}
 	if r.Kept != 10_000 || inline > 2*littleCarried {
 		t.Errorf("%d rows with %d bytes in the entry", r.Kept, inline)
+	}
+}
+
+func TestRewindKeepsNoLimitThatHasFired(t *testing.T) {
+	timer := func(name string, fireAt float64) history.Episode {
+		return history.Episode{Decided: []history.Event{{ID: 1, Body: &history.TimerCreated{FireAt: at(fireAt)}, Extra: history.Note{Timer: name}.Extra()}}}
+	}
+	for _, c := range []struct {
+		before, after string
+		kept          int
+	}{
+		{"approval", "approval", 1},
+		{history.CleanupLimitTimer, "approval", 0},
+		{"approval", history.CleanupLimitTimer, 0},
+		{history.FinishLimitTimer, history.FinishLimitTimer, 0},
+		{history.SectionGraceTimer, history.SectionGraceTimer, 0},
+	} {
+		s, r := newMapStore(), NewRecord(&history.ExecutionStarted{Name: "order", ExecutionID: "x1"}, at(0))
+		r.Listing = ToBeListed
+		failure := &history.Failure{Message: "broken"}
+		end := history.Event{ID: 2, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}}
+		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: []history.Event{charge(0, "a")}}})
+		apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: timer(c.before, 2)})
+		apply(t, s, r, Turn{Began: at(2), Messages: []*InboxMessage{{Event: event(&history.TimerFired{TimerID: 1})}}, Episode: history.Episode{Decided: []history.Event{end}}})
+		if _, err := RewindAs(WholeInputs, s, anAddress, r, "", at(3)); err != nil {
+			t.Fatal(err)
+		}
+		if fx, err := ApplyTurn(s, anAddress, r, Turn{Began: at(4), Episode: timer(c.after, 5)}); err != nil || len(fx.Returned) != c.kept {
+			t.Errorf("%+v: %d timers fire at once, %v", c, len(fx.Returned), err)
+		}
 	}
 }

@@ -52,9 +52,11 @@ func keptID(key []byte) int32 { return int32(binary.BigEndian.Uint32(key[len(key
 
 // sameness returns a number that two decisions share if they want the same, byte for byte. began is the time
 // of the decision. It returns false for decisions that have no effect outside of the instance.
-func sameness(body history.Body, began time.Time) (uint64, bool) {
+func sameness(e history.Event, began time.Time) (uint64, bool) {
+	body := e.Body
 	if b, ok := body.(*history.TimerCreated); ok {
-		return rows.Hash(b.Kind(), b.FireAt.Sub(began).String()) | 1, b.Step == nil // a grace is for one attempt
+		// A grace or a limit is for the work of one execution. What runs again gets its full time.
+		return rows.Hash(b.Kind(), b.FireAt.Sub(began).String()) | 1, b.Step == nil && limitedWork[e.TimerName()] == ""
 	}
 	i, ok := history.IntentOf(body)
 	switch {

@@ -116,7 +116,7 @@ func (f *keptSearch) takeIf(key []byte, fits func(*kept) bool) (*kept, error) {
 
 // takeHashed takes a row by the sameness in its key. withInput allows rows that have their input.
 func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool) (*kept, error) {
-	same, ok := sameness(e.Body, began)
+	same, ok := sameness(e, began)
 	if !ok || !f.hashed && same >= triesEnd {
 		return nil, nil
 	}
