@@ -16,17 +16,32 @@ import (
 type cleanup struct {
 	failure *history.Failure // with which the execution ends; nil until the code is told
 	reason  string
-	limit   serverTimer
+	limit   deadline
+	limits  int // how many it has had
+}
+
+// A limit whose turn comes later than lateLimit has passed while no code could run: the run was suspended, or had no
+// worker. The cleanup then gets a new one, up to maxLimits in all.
+const (
+	lateLimit = 10 * time.Second
+	maxLimits = 3
+)
+
+func (c *cleanup) isOverdue(now time.Time) bool {
+	return c.limit.fired && (now.Sub(c.limit.at) <= lateLimit || c.limits >= maxLimits)
 }
 
 func canceledFailure(reason string, causes ...*history.Failure) *history.Failure {
 	return &history.Failure{Type: history.FailureCanceled, Message: "canceled: " + cmp.Or(reason, "no reason was given"), Inner: causes}
 }
 
-// cancel ends an execution without its code, and asks its children to end.
+// cancel ends an execution without its code, and asks its children to end, except undos and shielded ones.
 func (x *execution) cancel(reason string, f *history.Failure) history.Episode {
 	var bodies []history.Body
 	for _, id := range slices.Sorted(maps.Keys(x.children)) {
+		if x.steps != nil && x.steps.Open[id].Shielded {
+			continue
+		}
 		bodies = append(bodies, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: history.BriefReason(reason)})
 	}
 	return x.decide(append(bodies, &history.ExecutionCompleted{Status: history.Canceled, Failure: f})...)
@@ -51,6 +66,7 @@ func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error 
 			}
 		}
 		if c.failure != nil {
+			x.steps.Canceled = true
 			return x.tell(cancelEvent, map[string]any{"reason": c.reason, "timeout": e.Body.Kind() == history.KindTimerFired}, now)
 		}
 	}
@@ -59,6 +75,9 @@ func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error 
 
 // beginCleanup asks the steps of earlier turns to end, and limits the rest of the execution.
 func (x *execution) beginCleanup(episode *history.Episode, now time.Time) error {
+	if x.cleanup.limit.fired {
+		return x.limitCleanup(episode, now)
+	}
 	if x.cleanup.failure == nil || x.cleanup.limit.armed {
 		return nil
 	}
@@ -74,6 +93,10 @@ func (x *execution) beginCleanup(episode *history.Episode, now time.Time) error 
 			x.insert(episode, &history.TaskCancelRequested{TaskID: id, Reason: reason, Grace: reprise.DefaultGrace}, nil)
 		}
 	}
+	return x.limitCleanup(episode, now)
+}
+
+func (x *execution) limitCleanup(episode *history.Episode, now time.Time) error {
 	return x.arm(episode, &history.TimerCreated{FireAt: now.Add(reprise.FinishLimit)}, history.Note{Timer: history.CleanupLimitTimer}.Extra())
 }
 
@@ -103,13 +126,11 @@ func (x *execution) settle(req *leader.EpisodeRequest, episode *history.Episode,
 	}
 	if req.Overrun != nil { // the leader has dropped something, so the run must fail
 		f := *req.Overrun
-		if byCode = byCode && end.Failure != nil; end.Failure != nil {
+		if end.Failure != nil {
 			f.Message += "; then: " + end.Failure.Message
 		}
 		*end, episode.Carried = history.ExecutionCompleted{Status: history.Failed, Failure: f.Bounded()}, nil
 	}
-	if end.Failure != nil {
-		episode.ToCheck = x.steps.ToCheck(!byCode)
-	}
+	episode.ToCheck, _ = x.steps.ToCheck(end)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
@@ -34,6 +35,7 @@ func isReservedEvent(e *history.EventRaised) bool {
 type statusWrapper struct {
 	Edition  int             `json:"reprise.edition"`
 	Repaired *[2]uint32      `json:"reprise.repaired"` // the first and the last fault
+	Sagas    map[string]bool `json:"sagas"`            // see [tasktags.Steps]
 	Status   json.RawMessage `json:"status"`           // of the user
 }
 
@@ -77,6 +79,10 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	}
 	stated := wrapper.Edition
 	episode.CustomStatus = history.Payload(wrapper.Status)
+	x.noteSagas(wrapper, episode.Completion())
+	if episode.Completion() == nil && x.cleanup.isOverdue(req.Arrived[0].Time) {
+		return x.cutCleanup("its cleanup took longer than " + reprise.FinishLimit.String()), nil
+	}
 	if x.cleanup.failure != nil && stated == 0 { // an operator lets it fail; see [search.mismatchIn]
 		return x.cutCleanup("its code cannot clean up"), nil
 	}
@@ -84,6 +90,9 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 		if episode.CustomStatus = nil; x.steps != nil {
 			episode.Carried = slices.DeleteFunc(episode.Carried, isReservedEvent)
 		}
+	}
+	if len(x.held) > 0 {
+		x.postponeUndos(&episode, req.Arrived[0].Time)
 	}
 	x.keepChildIDs(episode.Decided)
 	begins := func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionStarted }
@@ -97,6 +106,17 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 		return episode, why.Mark(contract.Because(contract.ErrNoLocal, why.Text()))
 	}
 	return episode, nil
+}
+
+// noteSagas takes the sagas that an answer names, unless its code has not understood the history.
+func (x *execution) noteSagas(w statusWrapper, end *history.ExecutionCompleted) {
+	switch {
+	case x.steps == nil:
+	case end != nil && end.Status == history.Failed && end.Failure.IsSDKMismatch():
+		x.steps.Sagas = nil
+	default:
+		x.steps.Sagas = w.Sagas
+	}
 }
 
 // beginEdition takes the record of an edition. The code needs that when it starts, so it precedes all other events.

@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -115,7 +114,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 	}
 	it.run = crashes.OfEpisode(crashes.Workers, req)
 	it.mayPark = req.Worker != nil && !req.LetFail
-	it.cleansUp, it.repaired = x.cleanup.failure != nil, len(x.repairs) > 0
+	it.cleansUp, it.parks = x.cleanup.failure != nil, x.steps != nil || len(x.repairs) > 0
 	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
 		case err != nil:
@@ -154,7 +153,7 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 			return history.Episode{}, err
 		}
 	}
-	x.passUnknownOn(episode)
+	e.passUnknownOn(x, episode)
 	if episode.Completion() != nil || episode.Empty(req.Arrived) {
 		return episode, nil
 	}
@@ -165,7 +164,7 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 		}
 	}
 	if x.steps != nil {
-		episode.InForce = x.steps.ToCheck(true)
+		episode.ToCheck, episode.InForce = x.steps.ToCheck(nil)
 	}
 	x.episodes++
 	e.kept.put(x)
@@ -195,8 +194,6 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 // endWithoutWorker returns the last episode of an execution that no worker should get.
 func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Episode, ends bool) {
 	switch {
-	case x.cleanup.limit.fired:
-		return x.cutCleanup("its cleanup took longer than " + reprise.FinishLimit.String()), true
 	case x.cleanup.failure == nil && x.canceled != nil:
 		return x.cancel(x.canceled.Reason, canceledFailure(x.canceled.Reason)), true
 	case x.cleanup.failure == nil && x.deadline.hasPassed(req.Arrived[0].Time):

@@ -134,7 +134,8 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		p.Tags, x.deadline.at, x.isChild = b.Tags, b.Deadline, b.Parent != nil
 	case *history.TimerCreated:
 		if e.TimerName() == history.CleanupLimitTimer {
-			x.cleanup.limit = serverTimer{id: e.ID, armed: true}
+			x.cleanup.limit = deadline{b.FireAt, serverTimer{id: e.ID, armed: true}}
+			x.cleanup.limits++
 		} else if !x.sdk.IsAction(e.ID) && b.Step == nil {
 			x.deadline.serverTimer = serverTimer{id: e.ID, armed: true}
 		}

@@ -11,16 +11,24 @@ import (
 	"github.com/reprise-run/reprise/internal/tasktags"
 )
 
-// In edition 2, the code gets the outcome of a step only when no function of it runs any more, or after a grace.
-// Otherwise a refund could overtake the charge that has timed out.
+// In edition 2, an undo begins only when no function of its step runs any more, or after a grace. Otherwise a refund
+// could overtake the charge that has timed out. A failure is held back from the code for that long. A success is not,
+// because it would lose races; the undo itself waits instead.
 
-// heldOutcome is an outcome that the code has not got yet.
+// heldOutcome is the outcome of a call whose functions may still run.
 type heldOutcome struct {
-	history.Event
+	failure   history.Event // which the code has not got yet; zero after a success
+	at        time.Time
 	call      *tasktags.OpenCall
-	awaits    []history.AwaitedStep // until they have their timers
-	timers    int                   // that have not fired
-	outlasted bool
+	awaits    []stray // until they have their timers
+	timers    int     // that have not fired
+	undoWaits bool
+}
+
+// stray is a function that may still run.
+type stray struct {
+	history.AwaitedStep
+	left time.Duration // of its grace, at the outcome
 }
 
 // grace is a timer for which an outcome is held.
@@ -52,7 +60,9 @@ func (x *execution) addOrHold(e history.Event) error {
 	case *history.TimerFired:
 		if g, ok := x.graces[b.TimerID]; ok {
 			delete(x.graces, b.TimerID)
-			g.held.outlasted = g.held.outlasted || !e.Time.Before(g.until)
+			if !e.Time.Before(g.until) {
+				x.steps.NoteOutlasted(g.held.call)
+			}
 			if g.held.timers--; g.held.timers == 0 {
 				return x.release(g.held)
 			}
@@ -61,23 +71,31 @@ func (x *execution) addOrHold(e history.Event) error {
 	return nil
 }
 
-// hold keeps the outcome of a call back if one of its functions may still run.
+// hold takes the outcome of a call, and keeps a failure back if one of its functions may still run.
 func (x *execution) hold(e history.Event, c *tasktags.OpenCall) error {
 	note, err := e.Note()
 	if err != nil {
 		return err
 	}
-	h, f := &heldOutcome{Event: e, call: c}, history.FailureIn(e.Body)
+	h, f := &heldOutcome{at: e.Time, call: c}, history.FailureIn(e.Body)
 	switch {
 	case c.Child != "":
 		delete(x.children, c.TaskID)
 		for _, s := range note.Strays {
-			h.awaits = append(h.awaits, history.AwaitedStep{TaskID: c.TaskID, Name: c.Name, Child: cmp.Or(s.Instance, c.Child), Local: s.Instance == ""})
+			if s.Age < reprise.DefaultGrace {
+				step := history.AwaitedStep{TaskID: c.TaskID, Name: c.Name, Child: cmp.Or(s.Instance, c.Child), Local: s.Instance == ""}
+				h.awaits = append(h.awaits, stray{step, reprise.DefaultGrace - s.Age})
+			}
 		}
 	case c.Asked && f != nil && f.Type == history.FailureOutcomeUnknown: // it has had its grace
-		h.outlasted = true
+		x.steps.NoteOutlasted(c)
 	case f.MayRunOn() || len(note.Strays) > 0:
-		h.awaits = append(h.awaits, c.AwaitedStep)
+		h.awaits = append(h.awaits, stray{c.AwaitedStep, reprise.DefaultGrace})
+	}
+	if f != nil {
+		h.failure = e
+	} else if err := x.deliver(e, c); err != nil {
+		return err
 	}
 	if len(h.awaits) == 0 {
 		return x.release(h)
@@ -91,16 +109,47 @@ func (x *execution) hold(e history.Event, c *tasktags.OpenCall) error {
 
 func (x *execution) release(h *heldOutcome) error {
 	delete(x.held, h.call.TaskID)
-	x.steps.End(h.call, history.FailureIn(h.Body), h.outlasted)
-	_, err := x.add(h.Event)
+	if h.failure.Body == nil {
+		return nil
+	}
+	return x.deliver(h.failure, h.call)
+}
+
+// deliver gives the code the outcome of a call.
+func (x *execution) deliver(e history.Event, c *tasktags.OpenCall) error {
+	_, err := x.add(e)
+	x.steps.End(c, history.FailureIn(e.Body))
 	return err
 }
 
-// beginGraces adds the timers for the outcomes that this turn has held back.
+// postponeUndos drops the decisions of an answer from the first undo on that could overtake its step. An SDK repeats
+// the actions that the history lacks, so they come again in the turn that ends the grace.
+func (x *execution) postponeUndos(episode *history.Episode, now time.Time) {
+	for _, id := range slices.Sorted(maps.Keys(x.held)) {
+		h := x.held[id]
+		if h.failure.Body != nil || episode.Completion() != nil {
+			continue
+		}
+		h.awaits = slices.DeleteFunc(h.awaits, func(s stray) bool { return now.Sub(h.at) >= s.left })
+		if len(h.awaits)+h.timers == 0 {
+			delete(x.held, id)
+		} else if i := slices.IndexFunc(episode.Decided, func(e history.Event) bool { return x.steps.MayUndo(e, h.call) }); i >= 0 {
+			episode.Decided, h.undoWaits = episode.Decided[:i], true
+		}
+	}
+}
+
+// beginGraces adds the timers for the failures and the undos that this turn has held back.
 func (x *execution) beginGraces(episode *history.Episode, now time.Time) error {
 	for _, id := range slices.Sorted(maps.Keys(x.held)) {
-		for _, step := range x.held[id].awaits {
-			if err := x.arm(episode, &history.TimerCreated{FireAt: now.Add(reprise.DefaultGrace), Step: &step}, nil); err != nil {
+		h, from := x.held[id], now
+		if h.undoWaits {
+			from = h.at
+		} else if h.failure.Body == nil {
+			continue
+		}
+		for _, s := range h.awaits {
+			if err := x.arm(episode, &history.TimerCreated{FireAt: from.Add(s.left), Step: &s.AwaitedStep}, nil); err != nil {
 				return err
 			}
 		}
@@ -111,7 +160,7 @@ func (x *execution) beginGraces(episode *history.Episode, now time.Time) error {
 // heldBytes returns about how much memory the held outcomes take.
 func (x *execution) heldBytes() (n int) {
 	for _, h := range x.held {
-		n += 256 + len(history.PayloadOf(h.Body)) + history.FailureIn(h.Body).Bytes()
+		n += 256 + history.FailureIn(h.failure.Body).Bytes()
 	}
 	return n
 }

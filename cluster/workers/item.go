@@ -34,8 +34,9 @@ type item struct {
 
 	// activity stands in for Request. It is encoded when it leaves, because that may take long.
 	activity *leader.ActivityTask
-	// cleansUp is set once the code is told of a cancellation, and repaired after a [repairRecord]. They are not sent.
-	cleansUp, repaired bool
+	// cleansUp is set once the code is told of a cancellation. parks is set if a mismatch parks the run in any hub,
+	// as with an edition or a [repairRecord]. They are not sent.
+	cleansUp, parks bool
 	// run is what the guard is told if a worker ends with the item. It does not travel.
 	run crashes.Run
 	// mayPark is set for an episode with a history, unless an operator lets it fail. It is not sent.

@@ -24,7 +24,7 @@ func (s *search) mismatchIn(c *candidate, r reply) error {
 	if !s.item.mayPark || end == nil || end.Status != history.Failed || !end.Failure.IsSDKMismatch() {
 		return nil
 	}
-	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.repaired {
+	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.parks {
 		return nil
 	}
 	message := strings.TrimSuffix(history.BriefReason(end.Failure.Message), ".")

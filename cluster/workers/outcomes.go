@@ -17,9 +17,13 @@ const (
 // showOutcome notes the failure of a call, and adds the line to its wire form. An earlier try of the action counts, too.
 func (x *execution) showOutcome(decision int32, f *history.Failure, m *durabletask.TaskFailureDetails) {
 	action, line := x.sdk.ActionID(decision), notBegunLine
-	switch {
-	case f == nil:
+	if f == nil {
 		return
+	}
+	if x.steps != nil && x.steps.WasAsked(decision) { // the retry policy of an SDK would start the step again
+		m.IsNonRetriable = true
+	}
+	switch {
 	case x.unknown[action] || tasktags.IsUnknown(f):
 		if x.unknown == nil {
 			x.unknown = make(map[int32]bool)
@@ -35,9 +39,9 @@ func (x *execution) showOutcome(decision int32, f *history.Failure, m *durableta
 }
 
 // passUnknownOn marks the failure of a child that has a step with an unknown outcome. SDKs drop the mark when the code
-// passes an error on, so the server cannot tell which error has ended the child.
-func (x *execution) passUnknownOn(episode history.Episode) {
+// passes an error on, so the server cannot tell which error has ended the child. It needs edition 2, of the run or its hub.
+func (e *Executor) passUnknownOn(x *execution, episode history.Episode) {
 	if end := episode.Completion(); end != nil && end.Status == history.Failed && x.isChild && len(x.unknown)+len(episode.ToCheck) > 0 {
-		end.Failure.MayHaveActed = true
+		end.Failure.MayHaveActed = end.Failure.MayHaveActed || x.steps != nil || e.cfg.settingsOf(x.key.Hub).Edition >= 2
 	}
 }

@@ -1,7 +1,6 @@
 package tasktags
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 
@@ -12,6 +11,7 @@ import (
 // The tags that say which part an activity or a child has in a saga. They count from edition 2 on.
 const (
 	stepTag      = prefix + "step"
+	sagaTag      = prefix + "saga"
 	undoesTag    = prefix + "undoes"
 	undoGroupTag = prefix + "undo-group"
 	ownKeysTag   = prefix + "own-keys"
@@ -20,7 +20,7 @@ const (
 
 // IsSagaTag reports whether [Steps] reads a tag.
 func IsSagaTag(name string) bool {
-	return slices.Contains([]string{stepTag, undoesTag, undoGroupTag, ownKeysTag, shieldedTag}, name)
+	return slices.Contains([]string{stepTag, sagaTag, undoesTag, undoGroupTag, ownKeysTag, shieldedTag}, name)
 }
 
 // isSet takes a wrong value for true, which is the safe side of both flags.
@@ -38,8 +38,13 @@ func isSet(tags map[string]string, name string) bool {
 type Steps struct {
 	// Open has the calls without an outcome, by decision.
 	Open map[int32]*OpenCall
+	// Sagas has the sagas that the code's last answer names: true for those that have succeeded in that turn, false for
+	// those that may still undo. All others are over. It is nil if no answer tells.
+	Sagas map[string]bool
+	// Canceled is set once the code was told of a cancellation.
+	Canceled bool
 
-	effects map[int32]*effect // by first decision; those outside of sagas only until they are settled
+	effects []*effect // oldest first; [Steps.ToCheck] drops those that are settled
 	byLabel map[string]*effect
 	groups  map[string]int32 // the first decision of each group of undos
 	labels  int              // their bytes
@@ -57,18 +62,21 @@ type OpenCall struct {
 
 // effect is what a step has done, with all its tries and its undo.
 type effect struct {
-	what   string
-	tries  []int32
-	inSaga bool
-	// acted is set if it may have, and undone if the last call of its undo has succeeded.
-	acted, undoBegun, undone bool
+	id         int32 // of the first decision
+	what, saga string
+	tries      []int32
+	hasUndo    bool
+	// unwanted is set if it has succeeded after it was asked to end.
+	succeeded, unknown, unwanted bool
+	// undone and undoFailed say how the last call of its undo has ended.
+	undoing, undone, undoFailed bool
 	// open is set while a try runs, and outlasted if one may have run on beyond its grace.
 	open, outlasted bool
 }
 
 // NewSteps returns the steps of an execution that has none yet.
 func NewSteps() *Steps {
-	return &Steps{Open: map[int32]*OpenCall{}, effects: map[int32]*effect{}, byLabel: map[string]*effect{}, groups: map[string]int32{}}
+	return &Steps{Open: map[int32]*OpenCall{}, byLabel: map[string]*effect{}, groups: map[string]int32{}}
 }
 
 // Bytes returns about how much memory the steps take. s may be nil.
@@ -76,7 +84,7 @@ func (s *Steps) Bytes() int {
 	if s == nil {
 		return 0
 	}
-	return 256*(len(s.Open)+len(s.effects)+len(s.groups)) + s.labels
+	return 256*(len(s.Open)+max(len(s.effects), len(s.byLabel))+len(s.Sagas)+len(s.groups)) + s.labels
 }
 
 // callIn returns the call that a decision makes. what is empty if it makes none.
@@ -128,15 +136,16 @@ func (s *Steps) Begin(e history.Event) {
 	}
 	f := s.byLabel[label]
 	if f == nil {
-		f = &effect{what: what, inSaga: label != ""}
+		f = &effect{id: e.ID, what: what, saga: tags[sagaTag], hasUndo: label != ""}
 		if undoes {
 			f.what = label
 		}
-		if s.effects[e.ID] = f; f.inSaga {
-			s.byLabel[label], s.labels = f, s.labels+len(label)
+		if f.hasUndo {
+			s.byLabel[label], s.labels = f, s.labels+len(label)+len(f.saga)
 		}
 	}
-	if f.undoBegun, f.undone = undoes, false; !undoes {
+	s.watch(f)
+	if f.undoing, f.undone, f.undoFailed = undoes, false, false; !undoes {
 		f.tries, f.open = append(f.tries, e.ID), true
 	}
 	s.Open[e.ID] = &OpenCall{AwaitedStep: step, Shielded: undoes || isSet(tags, shieldedTag), effect: f, undoes: undoes}
@@ -149,34 +158,35 @@ func (s *Steps) NoteAsked(id int32) {
 	}
 }
 
-// End takes the outcome of a call. failure is nil after a success. outlasted says that a function may still run.
-func (s *Steps) End(c *OpenCall, failure *history.Failure, outlasted bool) {
+// WasAsked reports whether an open call was asked to end.
+func (s *Steps) WasAsked(id int32) bool { return s.Open[id] != nil && s.Open[id].Asked }
+
+// End takes the outcome of a call. failure is nil after a success.
+func (s *Steps) End(c *OpenCall, failure *history.Failure) {
 	delete(s.Open, c.TaskID)
-	f := c.effect
-	if c.undoes {
-		f.undone = failure == nil
-		return
-	}
-	f.open, f.outlasted, f.acted = false, f.outlasted || outlasted, f.acted || failure == nil || IsUnknown(failure)
-	if !f.inSaga && !f.outlasted {
-		delete(s.effects, c.TaskID)
+	switch f := c.effect; {
+	case c.undoes:
+		f.undoing, f.undone, f.undoFailed = false, failure == nil, failure != nil
+	case failure == nil:
+		f.open, f.succeeded, f.unwanted = false, true, c.Asked && len(s.byLabel) > 0
+	default:
+		f.open, f.unknown = false, f.unknown || s.cleansUp() && IsUnknown(failure)
 	}
 }
 
-// ToCheck returns the steps that a person must check if the execution fails now. If it ends without its code, so must
-// all that a saga would have undone.
-func (s *Steps) ToCheck(withoutCode bool) (steps []history.StepToCheck) {
-	for _, id := range slices.Sorted(maps.Keys(s.effects)) {
-		f, cause := s.effects[id], history.OutcomeUnknown
-		if f.inSaga && !f.undone && (f.undoBegun || withoutCode && (f.acted || f.open)) {
-			cause = history.NotUndone
-		} else if c := s.Open[id]; !f.outlasted && (c == nil || !c.Asked) {
-			continue
-		}
-		steps = append(steps, history.StepToCheck{Step: f.what, TaskID: id, Cause: cause}.Bounded())
+// NoteOutlasted notes that a function of a call may have run on beyond its grace.
+func (s *Steps) NoteOutlasted(c *OpenCall) {
+	if !c.undoes {
+		c.effect.outlasted = true
+		s.watch(c.effect)
 	}
-	if more := len(steps) - history.MaxToCheck; more > 0 {
-		steps = append(slices.Clip(steps[:history.MaxToCheck]), history.StepToCheck{More: int64(more)})
+}
+
+// MayUndo reports whether a new decision may undo a call. After a cancellation, one without tags may, too.
+func (s *Steps) MayUndo(e history.Event, c *OpenCall) bool {
+	_, what, tags := callIn(e)
+	if label := tags[undoesTag]; label != "" {
+		return !c.undoes && s.byLabel[label] == c.effect
 	}
-	return steps
+	return what != "" && s.Canceled && !c.effect.hasUndo
 }

@@ -105,7 +105,7 @@ func TestSDKCleanupGetsTheOutcomesOfOpenSteps(t *testing.T) {
 		p.finish(p.next(), "1")
 		p.decideIn2(p.turnWith(sees+" 1:ok 2:outcome=unknown 5:ok"), throwAction("RepriseCanceled"))
 		in := w.endsAs(ref, history.Canceled, "")
-		if in.Failure.Message != "canceled: no" || string(in.CustomStatus) != "7" || history.DescribeSteps(in.ToCheck) != `the outcome of activity "hang" is unknown` {
+		if in.Failure.Message != "canceled: no" || string(in.CustomStatus) != "7" || history.DescribeSteps(in.ToCheck) != `the outcome of activity "hang" is unknown; the outcome of activity "spared" is unknown` {
 			t.Errorf("it has ended with %+v, the status %s and %v", in.Failure, in.CustomStatus, in.ToCheck)
 		}
 	})
@@ -126,6 +126,7 @@ func TestSDKCleanupAfterATimeLimitIsBounded(t *testing.T) {
 		if a, err := n.Why(t.Context(), ref); err != nil || !strings.Contains(fmt.Sprint(a.Sentences), "the cleanup after its cancellation") {
 			t.Errorf("why says %v, %v", a.Sentences, err)
 		}
+		p.decideIn2(p.next())
 		in := w.endsAs(ref, history.Canceled, "")
 		if !strings.Contains(in.Failure.Message, "cleanup took longer than 10m") || history.DescribeSteps(in.ToCheck) != `activity "charge" was not undone` {
 			t.Errorf("it has ended with %+v and %v", in.Failure, in.ToCheck)
@@ -217,7 +218,12 @@ func TestSDKOutcomeIsUnknownAfterATimeout(t *testing.T) {
 		p.next()
 		p.finish(p.next(), "")
 		p.decide(p.turnWith("1: 2:outcome=unknown"), throwAction("TaskFailedError"))
-		p.turnWith("1:outcome=unknown")
+		p.decide(p.turnWith("1:"), childAction(2, "second")) // only a child with an edition passes that on
+		p.decideIn2(p.next(), stepAction(1, "charge"))
+		p.throw(p.next(), "RepriseOutcomeUnknown", "no answer")
+		p.decideIn2(p.turnWith("edition2"))
+		p.decideIn2(p.turnWith("edition2 1:outcome=unknown"), throwAction("TaskFailedError"))
+		p.turnWith("1: 2:outcome=unknown")
 	})
 }
 
