@@ -20,6 +20,9 @@ const (
 	progressTag = prefix + "progress"
 )
 
+// editionTag tells the function of an activity the edition of its caller.
+const editionTag = prefix + "edition"
+
 var given = []string{keyTag, tokenTag, attemptTag, progressTag}
 
 // OfAttempt returns the tags of a call, with those that describe this attempt. The caller cannot have set these.
@@ -59,6 +62,9 @@ func Envelope(task *contract.ActivityTask, unwrap bool) (history.Payload, error)
 		return nil, fmt.Errorf("encode the key of activity %q: %w", task.Name, err)
 	}
 	rest := fmt.Appendf(nil, `,"key":%s,"token":"%s","attempt":%d,"progress":%s}`, key, tokenOf(task.Attempt), task.Number, progress)
+	if edition, err := strconv.Atoi(task.Tags[editionTag]); err == nil {
+		rest = fmt.Appendf(nil, `,"edition":%d%s`, edition, rest)
+	}
 	return bytes.Join([][]byte{[]byte(`{"input":`), input, rest}, nil), nil
 }
 

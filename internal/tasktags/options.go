@@ -85,7 +85,7 @@ func checkNames(tags map[string]string) (unknown string, _ error) {
 		if slices.Contains(given, name) {
 			return "", fmt.Errorf("tag %s: the server sets it for each attempt; remove it from the call", name)
 		}
-		if !strings.HasPrefix(strings.ToLower(name), prefix) || IsSagaTag(name) {
+		if !strings.HasPrefix(strings.ToLower(name), prefix) || IsSagaTag(name) || name == editionTag {
 			continue
 		}
 		i := slices.IndexFunc(known, func(o option) bool { return letters(o.name) == letters(name[len(prefix):]) })

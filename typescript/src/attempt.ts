@@ -34,7 +34,11 @@ export interface Envelope {
   token: string;
   attempt: number;
   progress: unknown;
+  edition?: number;
 }
+
+/** Like a panic in Go, these errors do not say that nothing has happened. fetch reports a lost answer as a TypeError. */
+const accidents = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError", "TimeoutError", "AbortError"]);
 
 export function isEnvelope(value: unknown): value is Envelope {
   const e = value as Partial<Envelope> | null | undefined;
@@ -79,7 +83,8 @@ export class Runner {
       JSON.stringify(result); // if this fails in the SDK, it looks like an error of the function
       return result;
     } catch (error) {
-      const failure = signal.aborted || succeeded ? mayHaveActed(asError(signal.reason ?? error)) : error;
+      const isAccident = this.#envelope.edition !== undefined && accidents.has(asError(error).name);
+      const failure = signal.aborted || succeeded || isAccident ? mayHaveActed(asError(signal.reason ?? error)) : error;
       this.#returned.abort();
       if (this.#unsaved !== undefined) await this.#beating;
       if (this.#unsaved !== undefined && !signal.aborted) await this.#beat();

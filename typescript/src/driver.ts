@@ -1,20 +1,26 @@
 import { type OrchestrationContext, Task, TaskFailedError, type TaskOptions } from "@microsoft/durabletask-js";
-import { RunCanceled } from "./outcomes.ts";
+import { keepUnknown, RunCanceled } from "./outcomes.ts";
 import type { Repairs } from "./repairs.ts";
+import type { Scope } from "./scope.ts";
 import type { Steps } from "./steps.ts";
-import { catchUp, isDue, isIdle, outcomesOf, Until } from "./tasks.ts";
+import { catchUp, isDue, isIdle, lastAction, outcomesOf, Until, winnersOf } from "./tasks.ts";
 import { wrapStatus } from "./turn.ts";
 
 type Code = AsyncGenerator<unknown, unknown> | Generator<unknown, unknown>;
 
 const drivers = new WeakMap<OrchestrationContext, Driver>();
 
+/** A loop that catches each refusal would never let the turn end. */
+const maxRefusals = 1000;
+
 /** Stands between the SDK and the code of an orchestrator for one turn. It decides what each yield gives or throws. */
 export class Driver {
   /** Calls that the code has made without yield*, with their names. */
   readonly dropped = new Map<object, string>();
-  /** The tasks whose outcomes the code has got. */
-  readonly seen = new WeakSet<Task<unknown>>();
+  /** The sagas whose functions run. */
+  readonly scopes = new Set<Scope>();
+  /** The calls that the server shall cancel, by the IDs of their actions. */
+  readonly unwanted = new Map<number, Task<unknown>>();
   readonly hasDescriptor: boolean;
   /** False for a run that began without a descriptor. */
   readonly hasEdition: boolean;
@@ -22,20 +28,22 @@ export class Driver {
   tags: Record<string, string> = {};
   readonly #o: OrchestrationContext;
   readonly #repairs: Repairs;
-  /** Undefined once the code has got it. */
+  /** Undefined once the code has got it outside of sagas. */
   #cancellation: Task<unknown> | undefined;
+  #canceledInSaga = false;
+  /** Fails the run, even if the code catches it. */
+  #fatal: Error | undefined;
+  /** Since the last wait. */
+  #refusals: Error[] = [];
   #labels = 0;
 
   constructor(o: OrchestrationContext, repairs: Repairs, hasDescriptor: boolean) {
     this.#o = o;
     this.#repairs = repairs;
     this.hasDescriptor = hasDescriptor;
-    this.hasEdition = hasDescriptor && claimEdition(o);
+    this.hasEdition = hasDescriptor && claimEdition(o, this.unwanted);
     if (this.hasEdition) this.#cancellation = o.waitForExternalEvent("reprise.cancel");
-    const callActivity = o.callActivity.bind(o);
-    const callChild = o.callSubOrchestrator.bind(o);
-    o.callActivity = (name, input, options) => callActivity(name, input, this.#admit(options));
-    o.callSubOrchestrator = (name, input, options) => callChild(name, input, this.#admit(options));
+    this.#intercept(o);
     drivers.set(o, this);
   }
 
@@ -47,7 +55,7 @@ export class Driver {
   async *run(begin: () => unknown): Steps<unknown> {
     const begun = await begin();
     const output = isCode(begun) ? yield* this.#drive(begun) : begun;
-    this.refuseDropped();
+    this.refuseMistakes();
     return output;
   }
 
@@ -56,12 +64,36 @@ export class Driver {
     return String(++this.#labels);
   }
 
-  refuseDropped(): void {
-    const [name] = this.dropped.values();
-    this.dropped.clear();
-    if (name !== undefined && this.#mayRepair()) {
-      throw new TypeError(`${name} has not run: write "yield*" before it, not "await" or "yield", in an "async function*"`);
-    }
+  /** Throws if the code has made a mistake. Shielded clean-up goes on after an earlier one. */
+  refuseMistakes(): void {
+    const mistake = this.#mistake();
+    if (mistake) throw mistake;
+  }
+
+  /** Call it when a saga has failed. If that has got the cancellation, the code around it may now clean up. */
+  leaveFailed(scope: Scope): void {
+    this.scopes.delete(scope);
+    this.dropped.clear(); // these must not stop the undos
+    if (this.scopes.size === 0 && this.#canceledInSaga) this.#cancellation = undefined;
+  }
+
+  get isShielded(): boolean {
+    return "reprise.shielded" in this.tags;
+  }
+
+  #intercept(o: OrchestrationContext): void {
+    const [activity, child, continueAsNew] = [o.callActivity.bind(o), o.callSubOrchestrator.bind(o), o.continueAsNew.bind(o)];
+    const edition = this.hasEdition ? { "reprise.edition": "2" } : undefined;
+    // The literal gives the functions their names. Without these, the SDK cannot report that code does not fit a history.
+    Object.assign(o, {
+      callActivity: (name, input, options) => this.#call(options, (tags) => activity(name, input, { ...options, tags: { ...tags, ...edition } })),
+      callSubOrchestrator: (name, input, options) => this.#call(options, (tags) => child(name, input, { ...options, tags })),
+      continueAsNew: (...args) => {
+        if (this.scopes.size > 0) throw this.#misuse("continueAsNew would end the run before its saga: call it after Saga.run");
+        this.refuseMistakes();
+        continueAsNew(...args);
+      },
+    } satisfies Partial<OrchestrationContext>);
   }
 
   async *#drive(code: Code): Steps<unknown> {
@@ -75,21 +107,35 @@ export class Driver {
         outcome = error;
         afterValue = false;
       }
-      next = await (afterValue ? code.next(outcome) : code.throw(outcome));
+      if (this.#refusals.length > maxRefusals) {
+        this.#fatal ??= this.#refusals[0];
+        this.#refusals = [];
+        next = await code.return(undefined); // no catch can stop this
+      } else {
+        next = await (afterValue ? code.next(outcome) : code.throw(outcome));
+      }
     }
     return next.value;
   }
 
   async *#outcome(yielded: unknown, afterValue: boolean): Steps<unknown> {
     const task = await yielded; // as an async function* does
-    this.refuseDropped();
+    const mistake = this.#mistake();
+    if (mistake) throw this.#refuse(mistake);
+    if (!isTask(task) && this.hasEdition) throw this.#misuse(`"yield" got no task: write "yield*" before the call of an "async function*"`);
     if (!isTask(task)) return yield task as Task<unknown>; // the SDK fails the run
     // If the yield before gave a value, SDK 0.4.0 takes a task that has already failed for a success.
     if (task.isFailed && afterValue && !this.#mayRepair()) return undefined;
     const over = new Until(() => this.#hasEnded(task) || (this.#isCanceled() && isIdle(this.#o, task)));
-    if (!over.isComplete) yield over;
-    if (!task.isComplete) throw this.#takeCancellation();
-    for (const each of outcomesOf(task)) this.seen.add(each);
+    if (!over.isComplete) {
+      this.#refusals = [];
+      yield over;
+    }
+    if (!task.isComplete) throw this.#refuse(this.#takeCancellation());
+    for (const scope of this.scopes) {
+      for (const each of outcomesOf(task)) scope.see(each);
+      for (const each of winnersOf(task)) if (each.isFailed && scope.unseen.has(each)) scope.failedWinners.add(each);
+    }
     // The code will clean up after this failure. A cancellation that came later would refuse its first step.
     if (task.isFailed && this.#isCanceled()) throw this.#takeCancellation(task.getException());
     if (task.isFailed) throw task.getException();
@@ -101,11 +147,48 @@ export class Driver {
     return task.isComplete;
   }
 
-  /** Returns the options of a call, or throws if it must not begin. */
-  #admit(options: TaskOptions | undefined): TaskOptions {
-    this.refuseDropped();
-    if (this.#isCanceled()) throw this.#takeCancellation();
-    return { ...options, tags: { ...options?.tags, ...this.tags } };
+  /** Begins a call, or throws if it must not begin. */
+  #call<T>(options: TaskOptions | undefined, begin: (tags: Record<string, string>) => Task<T>): Task<T> {
+    const objection = this.#objection(options);
+    if (objection) {
+      this.#refuse(objection);
+      if (this.#refusals.length <= maxRefusals) throw objection;
+      return new Until(() => true) as Task<T>; // #drive ends the code when it yields this
+    }
+    const task = begin({ ...options?.tags, ...this.tags });
+    if (options?.retry) keepUnknown(task);
+    for (const scope of this.scopes) scope.calls.set(task, { action: lastAction(this.#o), shielded: this.isShielded });
+    return task;
+  }
+
+  #objection(options: TaskOptions | undefined): Error | undefined {
+    if (options?.retry && this.hasEdition) {
+      return this.#misuse(`the option "retry" would start a canceled step again: give an Activity "attempts", or write a loop`);
+    }
+    const mistake = this.#mistake();
+    if (mistake || this.isShielded) return mistake;
+    if (this.#isCanceled()) return this.#takeCancellation();
+    return [...this.scopes].flatMap((scope) => [...scope.failedWinners])[0]?.getException();
+  }
+
+  #mistake(): Error | undefined {
+    const [name] = this.dropped.values();
+    this.dropped.clear();
+    if (name !== undefined && this.#mayRepair()) {
+      return this.#misuse(`${name} has not run: write "yield*" before it, not "await" or "yield", in an "async function*"`);
+    }
+    return this.isShielded ? undefined : this.#fatal;
+  }
+
+  #misuse(message: string): Error {
+    const error = new TypeError(message);
+    this.#fatal ??= error;
+    return error;
+  }
+
+  #refuse(error: Error): Error {
+    this.#refusals.push(error);
+    return error;
   }
 
   #mayRepair(): boolean {
@@ -113,20 +196,24 @@ export class Driver {
   }
 
   #isCanceled(): boolean {
-    return this.#cancellation?.isComplete === true && !this.tags["reprise.shielded"];
+    return this.#cancellation?.isComplete === true && !this.isShielded;
   }
 
   #takeCancellation(cause?: Error): Error {
     const { reason, timeout } = this.#cancellation?.result as { reason?: string; timeout?: boolean };
-    this.#cancellation = undefined;
+    if (this.scopes.size > 0) this.#canceledInSaga = true;
+    else this.#cancellation = undefined;
     return cause && isNotUndone(cause) ? cause : new RunCanceled(reason, timeout, cause && { cause });
   }
 }
 
 /** A new run claims edition 2 in a wrapper around its custom status. The server confirms that with an event in each replay. */
-function claimEdition(o: OrchestrationContext): boolean {
+function claimEdition(o: OrchestrationContext, unwanted: Map<number, Task<unknown>>): boolean {
   if (o.isReplaying && o.waitForExternalEvent("reprise.edition").result !== 2) return false;
-  wrapStatus(o, "reprise.edition", () => 2);
+  wrapStatus(o, () => {
+    const cancel = [...unwanted].filter(([, task]) => !task.isComplete).map(([action]) => action);
+    return { "reprise.edition": 2, ...(cancel.length > 0 && { cancel }) };
+  });
   return true;
 }
 

@@ -1,4 +1,5 @@
-import { TaskFailedError } from "@microsoft/durabletask-js";
+import { type Task, TaskFailedError } from "@microsoft/durabletask-js";
+import type { RetryTaskBase } from "@microsoft/durabletask-js/dist/task/retry-task-base.js";
 import { asError } from "./errors.ts";
 
 /** Fails an attempt that may have had its effect, for example because a service did not answer. */
@@ -6,15 +7,29 @@ export class RepriseOutcomeUnknown extends Error {
   override readonly name = "RepriseOutcomeUnknown";
 }
 
+// The SDK passes on only the type, the message and the stack of a failure. So the server puts its mark into the stack.
+const isMarked = (stack: string | undefined) => stack?.split("\n", 1)[0] === "reprise.outcome=unknown";
+
+/** Carries the mark through the SDK's retries, which are separate calls for the server. The error gets the marked stack. */
+export function keepUnknown(task: Task<unknown>): void {
+  if (!("recordFailure" in task)) return;
+  const retried = task as RetryTaskBase<unknown>;
+  const record = retried.recordFailure.bind(retried);
+  retried.recordFailure = (message, details) => {
+    const earlier = retried.lastFailure?.getStacktrace();
+    if (isMarked(earlier?.getValue())) details?.setStacktrace(earlier);
+    record(message, details);
+  };
+}
+
 /** Reports whether the step that has failed with this error may have had its effect, in any of its attempts. */
 export function isOutcomeUnknown(error: unknown): boolean {
-  // The SDK passes on only the type, the message and the stack of a failure. So the server puts its mark into the stack.
-  if (error instanceof TaskFailedError) return error.details.stackTrace?.split("\n", 1)[0] === "reprise.outcome=unknown";
+  if (error instanceof TaskFailedError) return isMarked(error.details.stackTrace);
   if (error instanceof AggregateError && error.errors.some(isOutcomeUnknown)) return true;
   return error instanceof RepriseOutcomeUnknown || (error instanceof Error && isOutcomeUnknown(error.cause));
 }
 
-/** An orchestrator with a descriptor gets this once if its run is canceled. If it escapes, the run ends as Canceled. */
+/** An orchestrator with a descriptor gets this if its run is canceled. If it escapes, the run ends as Canceled. */
 export class RunCanceled extends Error {
   override readonly name = "RepriseCanceled";
   readonly reason: string;

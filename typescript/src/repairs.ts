@@ -27,7 +27,7 @@ export class Repairs {
       this.#turn.warn(`left a fault of the SDK unrepaired in run "${this.#o.instanceId}": upgrade the cluster to format level 7`);
       return false;
     }
-    if (!this.#stated) wrapStatus(this.#o, "reprise.repaired", () => [fault, this.#faults]);
+    if (!this.#stated) wrapStatus(this.#o, () => ({ "reprise.repaired": [fault, this.#faults] }));
     this.#stated = true;
     return true;
   }

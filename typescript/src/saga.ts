@@ -1,6 +1,7 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
 import { Driver } from "./driver.ts";
 import { CompensationError, isOutcomeUnknown } from "./outcomes.ts";
+import { Scope } from "./scope.ts";
 import { resultOf, shielded, type Steps, tagged, watched } from "./steps.ts";
 import { Until } from "./tasks.ts";
 
@@ -21,26 +22,37 @@ export interface SagaOptions {
   ownKeys?: boolean;
 }
 
+interface Started {
+  name: string;
+  label: string;
+  task: Task<unknown>;
+  undo: () => Steps<unknown>;
+}
+
 /** A group of steps that ends whole or undone. */
 export class Saga {
   readonly #o: OrchestrationContext;
   readonly #driver: Driver;
-  readonly #steps: { name: string; label: string; task: Task<unknown>; undo: () => Steps<unknown> }[] = [];
+  readonly #options: SagaOptions;
+  readonly #scope = new Scope();
+  readonly #steps: Started[] = [];
   #ended = false;
 
-  private constructor(o: OrchestrationContext) {
+  private constructor(o: OrchestrationContext, options: SagaOptions) {
     const driver = Driver.of(o);
     if (!driver?.hasDescriptor) throw new TypeError("a Saga cannot see a cancellation here: register its orchestrator with bindOrchestrator");
     this.#o = o;
     this.#driver = driver;
+    this.#options = options;
   }
 
   /**
-   * Runs body, and waits for all its steps. If body throws, or a step fails that it has not waited for, the saga undoes
-   * the steps that may have acted, newest first. It then throws that error, or a CompensationError if an undo has failed.
+   * Runs body, and waits for all its steps. If body throws, or a step fails that it has not waited for, the saga cancels
+   * its open calls, and undoes the steps that may have acted, newest first.
+   * It then throws that error, or a CompensationError if an undo has failed.
    */
   static run<T>(o: OrchestrationContext, body: (saga: Saga) => Steps<T>, options: SagaOptions = {}): Steps<T> {
-    return watched(o, "Saga.run", () => new Saga(o).#run(body, options));
+    return watched(o, "Saga.run", () => new Saga(o, options).#run(body));
   }
 
   /** Runs a step and gives its result: `const payment = yield* saga.call(Charge, Refund, order)`. */
@@ -58,6 +70,8 @@ export class Saga {
     try {
       const task = step.start(this.#o, input, options);
       const undoStep = () => (typeof undo === "function" ? undo(task.result) : resultOf(undo.start(this.#o, kept.input)));
+      if (task instanceof Until) return task as Task<Out>; // the driver has refused it
+      this.#scope.unseen.add(task);
       this.#steps.push({ name: step.name, label, task, undo: undoStep });
       return task;
     } finally {
@@ -65,26 +79,59 @@ export class Saga {
     }
   }
 
-  async *#run<T>(body: (saga: Saga) => Steps<T>, options: SagaOptions): Steps<T> {
+  /**
+   * Cancels one step, waits for it, and undoes it if it may have acted, so that the code can try another way.
+   * The step leaves the saga. If its undo fails, this throws a CompensationError.
+   */
+  undo(task: Task<unknown>): Steps<void> {
+    return watched(this.#o, "saga.undo", () => {
+      const at = this.#steps.findIndex((step) => step.task === task);
+      if (at < 0) throw new TypeError("saga.undo got a task that is no step of this saga, or is undone already");
+      this.#scope.see(task);
+      const steps = this.#steps.splice(at, 1);
+      const cause = task.isFailed ? task.getException() : new Error("the saga gave up a step");
+      return shielded(this.#o, () => this.#compensate(steps, [task], cause));
+    });
+  }
+
+  async *#run<T>(body: (saga: Saga) => Steps<T>): Steps<T> {
+    let failure: { error: unknown } | undefined = { error: new Error("the saga kept repeating a refused step") };
+    this.#driver.scopes.add(this.#scope);
     try {
       const result = yield* body(this);
       this.#ended = true;
-      this.#driver.refuseDropped();
-      for (const { task } of this.#steps) if (!this.#driver.seen.has(task)) yield task;
+      this.#driver.refuseMistakes();
+      for (const task of this.#scope.unseen) yield task;
+      this.#driver.scopes.delete(this.#scope);
+      failure = undefined;
       return result;
     } catch (error) {
-      this.#ended = true;
-      this.#driver.dropped.clear(); // a mistake of the body must not stop the undos
-      yield* shielded(this.#o, () => this.#compensate(error, options));
+      failure = { error };
       throw error;
+    } finally {
+      if (failure) yield* this.#fail(failure.error); // also if the driver ends the code
     }
   }
 
-  async *#compensate(cause: unknown, { ownKeys }: SagaOptions): Steps<void> {
-    for (const { task } of this.#steps) yield new Until(() => task.isComplete);
-    const group = { "reprise.undo-group": this.#driver.newLabel(), ...(ownKeys && { "reprise.own-keys": "true" }) };
+  async *#fail(cause: unknown): Steps<void> {
+    this.#ended = true;
+    this.#driver.leaveFailed(this.#scope);
+    const unwanted = [...this.#scope.calls].filter(([, call]) => !call.shielded || this.#driver.isShielded).map(([task]) => task);
+    yield* shielded(this.#o, () => this.#compensate(this.#steps.splice(0), unwanted, cause));
+  }
+
+  async *#compensate(steps: Started[], unwanted: Task<unknown>[], cause: unknown): Steps<void> {
+    const awaited = steps.map(({ task }) => task);
+    for (const task of unwanted) {
+      const call = this.#scope.calls.get(task);
+      if (!call || !this.#driver.hasEdition) continue;
+      this.#driver.unwanted.set(call.action, task);
+      awaited.push(task);
+    }
+    for (const task of awaited) yield new Until(() => task.isComplete);
+    const group = { "reprise.undo-group": this.#driver.newLabel(), ...(this.#options.ownKeys && { "reprise.own-keys": "true" }) };
     const failures = [];
-    for (const { name, label, task, undo } of this.#steps.toReversed()) {
+    for (const { name, label, task, undo } of steps.toReversed()) {
       if (task.isFailed && !isOutcomeUnknown(task.getException())) continue;
       try {
         yield* tagged(this.#o, { ...group, "reprise.undoes": label }, undo);

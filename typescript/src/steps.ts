@@ -29,7 +29,7 @@ export async function* tagged<T>(o: OrchestrationContext, tags: Record<string, s
   driver.tags = { ...outer, ...tags };
   try {
     const result = yield* body();
-    driver.refuseDropped();
+    driver.refuseMistakes();
     return result;
   } finally {
     driver.tags = outer;

@@ -38,7 +38,18 @@ export function catchUp(task: Task<unknown>): void {
 /** Returns the single tasks whose outcomes the code gets from an ended task. */
 export function outcomesOf(task: Task<unknown>): Task<unknown>[] {
   if (!isGroup(task)) return [task];
-  return isWhenAll(task) ? task._tasks.flatMap(outcomesOf) : outcomesOf(task.result as Task<unknown>);
+  return isWhenAll(task) ? task._tasks.flatMap(outcomesOf) : [];
+}
+
+/** Returns the single tasks that have ended a task. */
+export function winnersOf(task: Task<unknown>): Task<unknown>[] {
+  if (!isGroup(task)) return [task];
+  return isWhenAll(task) ? task._tasks.flatMap(winnersOf) : winnersOf(task.result as Task<unknown>);
+}
+
+/** Returns the ID of the newest action. */
+export function lastAction(o: OrchestrationContext): number {
+  return (o as unknown as { _sequenceNumber: number })._sequenceNumber;
 }
 
 /** Reports whether a task waits for nothing but timers and events. */

@@ -43,11 +43,11 @@ export function requireEdition(worker: TaskHubGrpcWorker, names: ReadonlySet<str
 }
 
 /** Tells the server something in a wrapper around the custom status. Call it at most once in a turn. */
-export function wrapStatus(o: OrchestrationContext, key: string, value: () => unknown): void {
+export function wrapStatus(o: OrchestrationContext, fields: () => object): void {
   const context = o as unknown as { getCustomStatus(): string | undefined };
   const status = context.getCustomStatus.bind(context);
   context.getCustomStatus = () => {
     const json = status();
-    return `{"${key}":${JSON.stringify(value())}${json === undefined ? "" : `,"status":${json}`}}`;
+    return `${JSON.stringify(fields()).slice(0, -1)}${json === undefined ? "" : `,"status":${json}`}}`;
   };
 }

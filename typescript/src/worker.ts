@@ -4,7 +4,7 @@ import { type Attempt, isEnvelope, Runner } from "./attempt.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { Driver } from "./driver.ts";
 import { RepriseDoNotRetry } from "./errors.ts";
-import { milliseconds, withDefaults } from "./options.ts";
+import { milliseconds } from "./options.ts";
 import type { Orchestrator } from "./orchestrator.ts";
 import { Repairs } from "./repairs.ts";
 import { Session } from "./session.ts";
@@ -22,7 +22,7 @@ export class Worker extends TaskHubGrpcWorker {
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
     const connection = new Connection(options);
-    super(connection.forSdk(withDefaults<TaskHubGrpcWorkerOptions>({ workItemFilters: "auto" }, options)));
+    super(connection.forSdk({ workItemFilters: "auto" as const, ...options }));
     this.#connection = connection;
     requireEdition(this, this.#descriptors);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));

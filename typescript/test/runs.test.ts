@@ -21,7 +21,22 @@ const [declined, lost] = [-1, -2];
 const charges = new EventEmitter();
 const refunds: number[] = [];
 
+const Wait = new Orchestrator<number, boolean>("wait");
+const Stuck = new Orchestrator<boolean, void>("stuck");
+const Buggy = new Activity<number, number>("buggy", { attempts: 2, backoff: "1ms" });
+
 await node.startWorker((worker) => {
+  worker.bind(Buggy, ({ number }) => Promise.reject(number === 1 ? new TypeError("fetch failed") : new Error("busy")));
+  worker.bindOrchestrator(Wait, (o) => Approval.wait(o));
+  worker.bindOrchestrator(Stuck, (o, atOnce) =>
+    Saga.run(o, async function* (saga) {
+      yield* saga.call(Charge, Refund, 8);
+      Wait.start(o, 0);
+      saga.start(new Activity<number, number>("without a worker"), Refund, 9);
+      if (atOnce) throw new Error("busy");
+      yield* saga.call(Buggy, Refund, 10);
+    }),
+  );
   worker.bind(Charge, ({ number }, cents) => {
     if (cents === lost && number === 1) throw new RepriseOutcomeUnknown("no answer");
     if (cents < 0) throw new Error("declined");
@@ -109,4 +124,12 @@ test("a saga refunds after a cancellation or an unknown attempt, but not after a
     await assert.rejects(run.result(), { status: ended });
   }
   assert.deepEqual(refunds, [lost, 6]);
+});
+
+test("a failed saga cancels its open calls, and undoes a step that has thrown a TypeError", async () => {
+  for (const atOnce of [false, true]) {
+    refunds.length = 0;
+    await assert.rejects((await client.start(Stuck, `stuck-${atOnce}`, atOnce)).result(), { status: "Failed", message: /busy/ });
+    assert.deepEqual(refunds, atOnce ? [8] : [10, 8]);
+  }
 });

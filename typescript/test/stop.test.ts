@@ -112,8 +112,14 @@ test("an undefined option leaves the declared one", async () => {
       worker
         .bind(Second, ({ number }) => (number === 1 ? Promise.reject(new Error("busy")) : number))
         .addNamedOrchestrator("declared", (o) => Second.call(o, null, { attempts: undefined })),
-    { httpUrls: undefined, workItemFilters: undefined },
+    { httpUrls: undefined },
   );
   assert.equal(await outputOf(await node.client.scheduleNewOrchestration("declared")), 2);
   assert.match(await node.command("workers", "--output", "json"), /"declared"/); // its filters are on
+});
+
+test("undefined filters are off, as in the SDK", async () => {
+  await node.startWorker(() => undefined, { workItemFilters: undefined });
+  const state = await node.client.waitForOrchestrationCompletion(await node.client.scheduleNewOrchestration("nobody's"));
+  assert.match(state?.failureDetails?.errorType ?? "", /NotRegistered/);
 });
