@@ -18,6 +18,8 @@ type cleanup struct {
 	reason  string
 	limit   deadline
 	limits  int // how many it has had
+
+	unwanted []int32 // the actions that the code itself cancels in this turn
 }
 
 // A limit whose turn comes later than lateLimit has passed while no code could run: the run was suspended, or had no
@@ -83,14 +85,8 @@ func (x *execution) beginCleanup(episode *history.Episode, now time.Time) error 
 	}
 	reason := history.BriefReason(x.cleanup.reason)
 	for _, id := range slices.Sorted(maps.Keys(x.steps.Open)) {
-		c := x.steps.Open[id]
-		if c.Shielded || x.held[id] != nil {
-			continue
-		}
-		if c.Asked = true; c.Child != "" {
-			x.insert(episode, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: reason}, nil)
-		} else if episode.Completion() == nil {
-			x.insert(episode, &history.TaskCancelRequested{TaskID: id, Reason: reason, Grace: reprise.DefaultGrace}, nil)
+		if c := x.steps.Open[id]; !c.Shielded {
+			x.askToEnd(episode, c, reason)
 		}
 	}
 	return x.limitCleanup(episode, now)
@@ -98,6 +94,33 @@ func (x *execution) beginCleanup(episode *history.Episode, now time.Time) error 
 
 func (x *execution) limitCleanup(episode *history.Episode, now time.Time) error {
 	return x.arm(episode, &history.TimerCreated{FireAt: now.Add(reprise.FinishLimit)}, history.Note{Timer: history.CleanupLimitTimer}.Extra())
+}
+
+// cancelUnwanted asks the calls to end that the code has named. Those of this turn must have been added.
+func (x *execution) cancelUnwanted(episode *history.Episode) error {
+	actions, before := x.cleanup.unwanted, len(episode.Decided)
+	if x.cleanup.unwanted = nil; len(actions) == 0 {
+		return nil
+	}
+	slices.Sort(actions)
+	for _, id := range slices.Sorted(maps.Keys(x.steps.Open)) {
+		if _, named := slices.BinarySearch(actions, x.sdk.ActionID(id)); named {
+			x.askToEnd(episode, x.steps.Open[id], "its saga undoes it")
+		}
+	}
+	return x.addAll(episode.Decided[before:])
+}
+
+// askToEnd cancels a call once. It still gets its outcome.
+func (x *execution) askToEnd(episode *history.Episode, c *tasktags.OpenCall, reason string) {
+	if c.Asked || x.held[c.TaskID] != nil {
+		return
+	}
+	if c.Asked = true; c.Child != "" {
+		x.insert(episode, &history.SubOrchestrationInstanceCanceled{TaskID: c.TaskID, Request: true, Reason: reason}, nil)
+	} else if episode.Completion() == nil {
+		x.insert(episode, &history.TaskCancelRequested{TaskID: c.TaskID, Reason: reason, Grace: reprise.DefaultGrace}, nil)
+	}
 }
 
 // cutCleanup ends a canceled execution whose code has not done so.

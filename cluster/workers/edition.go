@@ -36,6 +36,7 @@ type statusWrapper struct {
 	Edition  int             `json:"reprise.edition"`
 	Repaired *[2]uint32      `json:"reprise.repaired"` // the first and the last fault
 	Sagas    map[string]bool `json:"sagas"`            // see [tasktags.Steps]
+	Cancel   []int32         `json:"cancel"`           // IDs of actions
 	Status   json.RawMessage `json:"status"`           // of the user
 }
 
@@ -94,6 +95,7 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	if len(x.held) > 0 {
 		x.postponeUndos(&episode, req.Arrived[0].Time)
 	}
+	x.cleanup.unwanted = wrapper.Cancel
 	x.keepChildIDs(episode.Decided)
 	begins := func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionStarted }
 	switch {

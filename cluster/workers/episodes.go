@@ -164,6 +164,9 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 		}
 	}
 	if x.steps != nil {
+		if err := x.cancelUnwanted(&episode); err != nil {
+			return history.Episode{}, err
+		}
 		episode.ToCheck, episode.InForce = x.steps.ToCheck(nil)
 	}
 	x.episodes++
