@@ -21,6 +21,8 @@ export class Driver {
   readonly scopes = new Set<Scope>();
   /** The calls that the server shall cancel, by the IDs of their actions. */
   readonly unwanted = new Map<number, Task<unknown>>();
+  /** By label: false while a saga may still undo, and true in the turn of its success. The server names steps to check by it. */
+  readonly sagas = new Map<string, boolean>();
   readonly hasDescriptor: boolean;
   /** False for a run that began without a descriptor. */
   readonly hasEdition: boolean;
@@ -41,7 +43,7 @@ export class Driver {
     this.#o = o;
     this.#repairs = repairs;
     this.hasDescriptor = hasDescriptor;
-    this.hasEdition = hasDescriptor && claimEdition(o, this.unwanted);
+    this.hasEdition = hasDescriptor && claimEdition(o, this);
     if (this.hasEdition) this.#cancellation = o.waitForExternalEvent("reprise.cancel");
     this.#intercept(o);
     drivers.set(o, this);
@@ -208,11 +210,11 @@ export class Driver {
 }
 
 /** A new run claims edition 2 in a wrapper around its custom status. The server confirms that with an event in each replay. */
-function claimEdition(o: OrchestrationContext, unwanted: Map<number, Task<unknown>>): boolean {
+function claimEdition(o: OrchestrationContext, { unwanted, sagas }: Driver): boolean {
   if (o.isReplaying && o.waitForExternalEvent("reprise.edition").result !== 2) return false;
   wrapStatus(o, () => {
     const cancel = [...unwanted].filter(([, task]) => !task.isComplete).map(([action]) => action);
-    return { "reprise.edition": 2, ...(cancel.length > 0 && { cancel }) };
+    return { "reprise.edition": 2, sagas: Object.fromEntries(sagas), ...(cancel.length > 0 && { cancel }) };
   });
   return true;
 }

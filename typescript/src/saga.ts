@@ -36,6 +36,8 @@ export class Saga {
   readonly #options: SagaOptions;
   readonly #scope = new Scope();
   readonly #steps: Started[] = [];
+  /** That of its first step. */
+  #label = "";
   #ended = false;
 
   private constructor(o: OrchestrationContext, options: SagaOptions) {
@@ -65,8 +67,10 @@ export class Saga {
     if (this.#ended) throw new TypeError(`start step "${step.name}": its saga has ended`);
     const kept = JSON.parse(JSON.stringify({ input })) as { input: In }; // the code may change the input later
     const label = this.#driver.newLabel();
+    this.#label ||= label;
+    this.#driver.sagas.set(this.#label, false);
     const outer = this.#driver.tags;
-    this.#driver.tags = { ...outer, "reprise.step": label };
+    this.#driver.tags = { ...outer, "reprise.step": label, "reprise.saga": this.#label };
     try {
       const task = step.start(this.#o, input, options);
       const undoStep = () => (typeof undo === "function" ? undo(task.result) : resultOf(undo.start(this.#o, kept.input)));
@@ -103,6 +107,8 @@ export class Saga {
       this.#driver.refuseMistakes();
       for (const task of this.#scope.unseen) yield task;
       this.#driver.scopes.delete(this.#scope);
+      if (this.#o.isReplaying) this.#driver.sagas.delete(this.#label);
+      else if (this.#label) this.#driver.sagas.set(this.#label, true);
       failure = undefined;
       return result;
     } catch (error) {
@@ -118,6 +124,7 @@ export class Saga {
     this.#driver.leaveFailed(this.#scope);
     const unwanted = [...this.#scope.calls].filter(([, call]) => !call.shielded || this.#driver.isShielded).map(([task]) => task);
     yield* shielded(this.#o, () => this.#compensate(this.#steps.splice(0), unwanted, cause));
+    this.#driver.sagas.delete(this.#label);
   }
 
   async *#compensate(steps: Started[], unwanted: Task<unknown>[], cause: unknown): Steps<void> {

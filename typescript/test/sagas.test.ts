@@ -94,3 +94,21 @@ test("code that does not fit its history fails with the error that parks a run",
 test("the package allows only the SDK whose private members it is tested with", () => {
   assert.equal(manifest.peerDependencies["@microsoft/durabletask-js"], manifest.devDependencies["@microsoft/durabletask-js"]);
 });
+
+test("the server learns which sagas may still undo", async () => {
+  const run = new Turns("descriptor", async function* (o) {
+    yield* Saga.run(o, (saga) => saga.call(Charge, Refund, 1));
+    yield* succeeds(() => Saga.run(o, (saga) => saga.call(Other, Refund, 1)));
+    yield* Ship.call(o, 1);
+  });
+  for (const [turn, sagas] of Object.entries({
+    "start => charge": `{"1":false}`,
+    "ok charge => other": `{"1":true,"2":false}`,
+    "lose other => refund": `{"2":false}`,
+    "ok refund => ship": `{}`,
+  })) {
+    await run.play(turn);
+    assert.equal(run.status, `{"reprise.edition":2,"sagas":${sagas}}`);
+  }
+  assert.equal(run.actions.get("other")?.getScheduletask()?.getTagsMap().get("reprise.saga"), "2");
+});
