@@ -3,6 +3,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,10 +15,10 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// whySays checks the answer to "why" at n3, after all that can begin has begun.
+// whySays checks the answer to "why" at n3, or at the only node, after all that can begin has begun.
 func (w *testCluster) whySays(ref leader.InstanceRef, want ...string) {
 	w.t.Helper()
-	answer, err := w.nodes["n3"].Why(w.within(time.Minute), ref)
+	answer, err := cmp.Or(w.nodes["n3"], w.nodes["n1"]).Why(w.within(time.Minute), ref)
 	if err != nil {
 		w.t.Fatal(err)
 	}
