@@ -169,7 +169,7 @@ type Record struct {
 	moreInherited int64
 	// EditionUnknown is set from that level on if the execution has ended before its first turn.
 	EditionUnknown bool
-	// Quiet is set if a worker has answered the last turn without acting; see quiet.go. It needs format level 7.
+	// Quiet is set if code that lacks recorded steps has taken the last turn; see quiet.go. It needs format level 7.
 	Quiet bool
 
 	checks *checks // see tocheck.go; nil: there are none

@@ -43,7 +43,7 @@ type Turn struct {
 	KeepExecutions int
 	// KeepFormerChildren is set from [history.EditionLevel] on, if the episode continues as new.
 	KeepFormerChildren bool
-	// NotesQuiet is set from that level on, if workers of the Durable Task protocol run the execution.
+	// NotesQuiet is set from that level on, if the code of the episode lacks recorded steps.
 	NotesQuiet bool
 
 	choices *history.Guard // set if an operator has decided since the last turn

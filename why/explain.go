@@ -59,7 +59,7 @@ type Facts struct {
 	Sections []int32
 	// OnWorker is set if the orchestration runs or ran on workers.
 	OnWorker bool
-	// Quiet is set if such a worker has answered the last turn without acting.
+	// Quiet is set if such a worker has taken the last turn with code that lacks recorded steps.
 	Quiet bool
 	// Workers names connected workers that can continue it, if it runs on workers.
 	Workers []string

@@ -21,7 +21,7 @@ func (a advisor) onFailed(f Facts) Answer {
 	}
 	if f.OnWorker && f.Failure.IsSDKMismatch() {
 		answer.Sentences = append(answer.Sentences, "The code of its worker did not fit its history. A rollback alone does not bring it back.")
-		answer.Advice = append(answer.Advice, Advice{"From now on, let such instances wait for the rollback instead", a.command("hub set", nil, "--park-nondeterministic")})
+		answer.Advice = append(answer.Advice, Advice{"From now on, let such instances wait for the rollback instead. Edition 2 does that and more; --park-nondeterministic does only that", a.command("hub set", nil, "--edition", "2")})
 	}
 	return answer
 }

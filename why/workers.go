@@ -47,7 +47,7 @@ func awaitsLostWorker(c history.Cause, f Facts) bool {
 	return f.LostNode != "" && c.Worker == "" && episodeRuns(c)
 }
 
-// mayLackSteps reports whether a wait that is only guessed may be the work of a wrong release.
+// mayLackSteps reports whether a wait that is only guessed is the work of a wrong release.
 func mayLackSteps(c history.Cause, f Facts) bool {
 	return f.Quiet && (c.Kind == history.WaitsForEvent || c.Kind == history.WaitsForTimer && c.Task != nil)
 }
@@ -79,7 +79,7 @@ func aboutWorkers(c history.Cause, f Facts) (all []string) {
 		all = append(all, "It may also wait for an event: workers do not tell.")
 	}
 	if mayLackSteps(c, f) {
-		all = append(all, "Its code answered its last turn with no action. Code that waits does that, but so does a Python release that lacks its last steps.")
+		all = append(all, "A Python release that lacks its last steps answered its last turn with no action.")
 	}
 	if len(f.Workers) == 0 {
 		return append(all, "It runs on a worker. No connected worker asks for its code.")
@@ -134,12 +134,13 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 }
 
 func (a advisor) findAndRaise(f Facts) []Advice {
-	all := []Advice{{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}}
 	if f.Quiet {
-		all = append(all, Advice{"If a release was wrong, roll it back. In a task hub of edition 2, the run then continues by itself, unless its code fails. " +
-			"Otherwise raise an event that it does not await", a.command("raise", []string{string(a.id), "wake-up"})})
+		return []Advice{
+			{"That release is wrong, so roll it back. In a task hub of edition 2, the run then continues by itself, unless its code fails", a.command("hub set", nil, "--edition", "2")},
+			{"Or, after the rollback, raise an event that it does not await", a.command("raise", []string{string(a.id), "wake-up"})},
+		}
 	}
-	return all
+	return []Advice{{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}}
 }
 
 func (a advisor) seeWorkers(text string) Advice {

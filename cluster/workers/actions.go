@@ -24,6 +24,9 @@ var errRepeated = errors.New("an earlier action has this ID, or a higher one")
 
 // episode turns the answer of a worker into decisions, or says why it makes no sense.
 func (p position) episode(m *durabletask.OrchestratorResponse) (history.Episode, error) {
+	if p.Cut {
+		return history.Episode{}, nil
+	}
 	before, span := partition.Record{LastID: p.LastID}, m.GetOrchestrationTraceContext()
 	episode := history.Episode{
 		CustomStatus: wire.Payload(m.GetCustomStatus()),

@@ -114,6 +114,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 	}
 	it.run = crashes.OfEpisode(crashes.Workers, req)
 	it.mayPark = req.Worker != nil && !req.LetFail
+	it.checksEnd = req.LostEnd != nil && req.FormatLevel >= history.EditionLevel && x.activities <= 0 && len(x.children) == 0
 	it.cleansUp, it.parks = x.cleanup.failure != nil, x.steps != nil || len(x.repairs) > 0
 	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
@@ -123,7 +124,12 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 			done(history.Episode{}, tooManyEventsError(fewerEvents(req.Arrived)))
 		case r.answer == nil:
 			done(e.finish(x, req, x.fail(historyTooLarge(it, req.Arrived[min(1, len(req.Arrived)-1)], r.Limit))))
+		case r.lostEnd && req.LetFail:
+			done(e.finish(x, req, x.fail(r.mismatch())))
 		default:
+			if r.lostEnd {
+				*req.LostEnd = true
+			}
 			if episode, err := x.accept(req, r.episode); err != nil {
 				done(history.Episode{}, err)
 			} else {

@@ -29,6 +29,7 @@ type execution struct {
 	readsTags bool           // see [readsTags]
 	calls     tasktags.Calls // empty unless it does
 
+	activities   int                          // that have no result
 	children     map[int32]bool               // the decisions whose children have not ended
 	keptChildren []history.KeptChild          // of the last rewind, as long as the code has not started them again
 	fingerprints map[history.InstanceID]int64 // of these children; the history may lack them
@@ -57,6 +58,8 @@ type position struct {
 	Section      section           // the newest one
 	Tags         map[string]string `msgpack:",omitempty"`
 	LargestEvent int               // in bytes
+	// Cut is set if the answer decides nothing; see lostends.go. It needs format level 7.
+	Cut bool `msgpack:",omitempty"`
 }
 
 // section is a critical section.
@@ -149,9 +152,13 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		for i, c := range x.keptChildren {
 			x.keptChildren[i].Fingerprint = cmp.Or(c.Fingerprint, x.fingerprints[c.Instance])
 		}
+	case *history.TaskScheduled:
+		x.activities++
 	case *history.TaskCompleted:
+		x.activities--
 		delete(x.unknown, x.sdk.ActionID(b.TaskID))
 	case *history.TaskFailed:
+		x.activities--
 		x.showOutcome(b.TaskID, b.Failure, m.GetTaskFailed().GetFailureDetails())
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.SubOrchestrationInstanceCreated:

@@ -41,6 +41,8 @@ type item struct {
 	run crashes.Run
 	// mayPark is set for an episode with a history, unless an operator lets it fail. It is not sent.
 	mayPark bool
+	// checksEnd is set if an empty answer could leave the run stuck; see lostends.go. It is not sent.
+	checksEnd bool
 }
 
 // reply says what became of an item. At most one of answer, failure, Refusal and Limit is set; none if the item
@@ -49,6 +51,8 @@ type reply struct {
 	answer proto.Message
 	// episode is what the answer for an orchestrator means. It does not travel between nodes.
 	episode history.Episode
+	// lostEnd is set if the episode is empty because the code lacks recorded steps. Likewise.
+	lostEnd bool
 	// failure says why an activity could not be sent.
 	failure *history.Failure
 	// returned is set if the worker still has a withdrawn item. It is closed when the worker answers or is given up.

@@ -20,13 +20,24 @@ func (s *search) mismatchIn(c *candidate, r reply) error {
 	if s.item.mayPark && s.item.cleansUp && r.answer != nil && !statesEdition(r.episode.CustomStatus) {
 		return mismatchError(fmt.Sprintf("the run is canceled, but the code of worker %s has no edition, and cannot clean up", c.Name))
 	}
-	end := r.episode.Completion()
-	if !s.item.mayPark || end == nil || end.Status != history.Failed || !end.Failure.IsSDKMismatch() {
+	failure := r.mismatch()
+	if !s.item.mayPark || failure == nil {
 		return nil
 	}
 	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.parks {
 		return nil
 	}
-	message := strings.TrimSuffix(history.BriefReason(end.Failure.Message), ".")
+	message := strings.TrimSuffix(history.BriefReason(failure.Message), ".")
 	return mismatchError(fmt.Sprintf("the code of worker %s does not fit the history: %s", c.Name, message))
+}
+
+// mismatch returns the failure of code that does not fit the history; nil for any other reply.
+func (r reply) mismatch() *history.Failure {
+	if r.lostEnd { // the type is that of the error which Python has lost
+		return &history.Failure{Type: "NonDeterminismError", Message: lostEndMessage}
+	}
+	if end := r.episode.Completion(); end != nil && end.Status == history.Failed && end.Failure.IsSDKMismatch() {
+		return end.Failure
+	}
+	return nil
 }

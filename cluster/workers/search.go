@@ -78,7 +78,7 @@ func (s *search) askNextAndUnlock() {
 		s.asked, s.open = append(s.asked, c), append(s.open, c)
 		s.goOnAfter(s.executor.cfg.StepTimeout)
 		s.mu.Unlock()
-		s.executor.ask(s.ctx, c, s.item, func(r reply) { s.replied(c, r) })
+		s.executor.ask(s.ctx, c, s.item, func(r reply) { s.checkEnd(c, r) })
 	case len(s.open) > 0:
 		s.goOnAfter(retryPause)
 		s.mu.Unlock()

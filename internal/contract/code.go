@@ -114,6 +114,8 @@ type EpisodeRequest struct {
 	Reserve func(bytes int)
 	// Asked is for the executor to set. Likewise.
 	Asked *AskedRelease
+	// LostEnd is set by the executor if the episode is empty because its code lacks recorded steps. Likewise.
+	LostEnd *bool
 }
 
 // DefaultVersionPatch tells the episode that gives a default version from one in which the user's code chooses a version.

@@ -20,6 +20,7 @@ type delivery struct {
 	queueOwners *queueOwners
 
 	nextMismatchLog time.Duration // by the loop's uptime
+	nextKeptLog     time.Duration // likewise
 }
 
 // deliver gives a message to its instance. sent is the message as its sender wrote it, m the

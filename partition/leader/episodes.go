@@ -69,6 +69,7 @@ type job struct {
 	countedAs string // in slowNames; set if it is slow
 
 	asked   contract.AskedRelease
+	lostEnd bool // see [EpisodeRequest].LostEnd
 	request EpisodeRequest
 	entity  *EntityRequest // set for operations; then request has only the key and the name
 	queries []*query       // set for queries
@@ -179,7 +180,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
-		Asked: &j.asked,
+		Asked: &j.asked, LostEnd: &j.lostEnd,
 	}
 	j.request.Origin.Home = in.record.Home // a query has no effects, so it may go elsewhere
 	in.tooLarge, in.justPaused = "", false
@@ -286,6 +287,7 @@ func (j *job) handle(l *loop) error {
 		defer l.instances.queue(in)
 	}
 	if len(j.messages) == 0 && in.extraTurn {
+		l.revivals.repeatIfUnanswered(in, j)
 		return l.episodes.finishExtra(in, j)
 	}
 	return l.episodes.finish(in, j)
@@ -484,7 +486,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 			return err
 		}
 		before := ep.state.open.size()
-		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode}, j.messages); err != nil {
+		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode, NotesQuiet: j.lostEnd}, j.messages); err != nil {
 			return err
 		}
 		ep.forgetOldOutcomes(in, j)

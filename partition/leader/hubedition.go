@@ -19,7 +19,18 @@ func (dl *delivery) deliverPlainStart(in *loadedInstance, started *history.Execu
 	if in.record != nil && started.ReplacesEnded && dl.cfg.Hub(in.ref.Hub).Edition >= 2 {
 		started = new(*started)
 		started.ReplacesEnded = false
+		dl.warnIfKept(in, started)
 	}
 	m.Event.Body = started
 	return dl.deliverStart(in, started, m)
+}
+
+// warnIfKept logs a start that only the edition refuses, if it has no parent that would get an error.
+func (dl *delivery) warnIfKept(in *loadedInstance, started *history.ExecutionStarted) {
+	if started.Parent != nil || !in.record.Status.Ended() || in.record.IsExecution(started.ExecutionID) || dl.uptime < dl.nextKeptLog {
+		return
+	}
+	dl.nextKeptLog = dl.uptime + mismatchLogPause
+	dl.logger.Warn("started nothing, because edition 2 keeps the ended run with that ID; use a new ID, or purge the run",
+		"taskhub", string(in.ref.Hub), "instance", string(in.ref.ID), "name", started.Name)
 }

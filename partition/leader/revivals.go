@@ -13,8 +13,8 @@ import (
 )
 
 // revivals gives each run with [partition.Record].Quiet an extra turn when the workers of its task hub have changed, in
-// edition 2. A new leader cannot know whether they have, so it does the same. Most of these runs rightly wait. So they
-// get their turns one at a time, and nothing is written unless the code acts.
+// edition 2. A new leader cannot know whether they have, so it does the same. These runs got stuck before their task
+// hub parked code that does not fit. They get their turns one at a time, and nothing is written unless the code fits.
 type revivals struct {
 	*base
 	instances *instances
@@ -74,7 +74,7 @@ func (rv *revivals) plan() {
 }
 
 func (b *base) revives(hub history.TaskHub) bool {
-	return b.cfg.Hub != nil && b.cfg.Hub(hub).Edition >= 2
+	return b.cfg.Hub(hub).Edition >= 2
 }
 
 func (rv *revivals) due() time.Duration {
@@ -135,8 +135,16 @@ func (rv *revivals) nextOf(s *quietSweep) (_ *loadedInstance, err error) {
 	return rv.instances.load(InstanceRef{s.hub, found.ID})
 }
 
-// finishExtra ends a turn that has taken no message. It is discarded unless the code acts and does not fail: the new
-// workers may be the wrong ones, and must not end a run that only waits.
+// repeatIfUnanswered plans another sweep if no code has answered an extra turn. The workers may never change again.
+func (rv *revivals) repeatIfUnanswered(in *loadedInstance, j *job) {
+	if j.err != nil && !errors.Is(j.err, ErrMismatch) {
+		delete(rv.workers, in.ref.Hub)
+		rv.plan()
+	}
+}
+
+// finishExtra ends a turn that has taken no message. It is discarded if the code fails, because the new workers may be
+// wrong, too. An empty answer of code that fits is recorded: the run rightly waits, and must get no further extra turn.
 func (ep *episodes) finishExtra(in *loadedInstance, j *job) error {
 	if _, lacksMemory := j.claim.lacks(); lacksMemory || errors.Is(j.err, contract.ErrWorkersFull) {
 		return ep.finish(in, j) // it waits for room
@@ -151,12 +159,12 @@ func (ep *episodes) finishExtra(in *loadedInstance, j *job) error {
 		}
 	}
 	_, lacksRoom := errors.AsType[*noRoomError](j.err)
-	acts := j.err == nil && len(j.episode.Decided) > 0
-	if acts && !in.record.IsClaiming() && whyTooLarge(in.addr, in.record, j.episode) == "" {
+	fits := j.err == nil && !j.lostEnd
+	if fits && !in.record.IsClaiming() && whyTooLarge(in.addr, in.record, j.episode) == "" {
 		return ep.record(in, j, "")
 	}
 	ep.cfg.Executor.Forget(j.request.Key)
-	if lacksRoom || acts && in.record.IsClaiming() { // it may have to park, which needs a stored message
+	if lacksRoom || fits && in.record.IsClaiming() { // it may have to park, which needs a stored message
 		return ep.ensureTurn(in)
 	}
 	if j.err != nil {

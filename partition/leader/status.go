@@ -65,7 +65,7 @@ type Instance struct {
 	SuspendReason string    `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
-	// Quiet is set if such a worker has answered the last turn without acting.
+	// Quiet is set if such a worker has taken the last turn with code that lacks recorded steps.
 	Quiet bool `msgpack:",omitempty"`
 	// Release and OtherReleases are those of [partition.Record].
 	Release       string   `msgpack:",omitempty"`

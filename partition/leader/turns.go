@@ -79,7 +79,6 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		end := t.Episode.Completion()
 		t.OnlyQueued = ep.onlyQueued(in) || end != nil && end.Failure.NotBegun()
 	}
-	t.NotesQuiet = in.record.Worker != nil && ep.cfg.atLevel(history.EditionLevel)
 	in.extraTurn = false
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)

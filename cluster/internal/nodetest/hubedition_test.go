@@ -10,6 +10,7 @@ import (
 	"time"
 
 	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
@@ -48,6 +49,29 @@ func TestHubEditionParksCodeThatDoesNotFit(t *testing.T) {
 			w.tells(time.Second, ref, "does not fit the history")
 		} else {
 			w.endsAs(ref, history.Failed, "")
+			w.tells(time.Second, ref, "--edition 2")
+		}
+	})
+}
+
+func TestHubEditionLogsTheRefusedStartOfAnEntity(t *testing.T) {
+	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+		ref := w.submit(startOf("script", "sync", 0))
+		p.decide(p.next(), endAction(history.Completed, "1"))
+		w.endsAs(ref, history.Completed, "1")
+		w.submit(startOf("script", "night", 0))
+		p.decide(p.next(), &dt.OrchestratorAction{Id: 1, OrchestratorActionType: &dt.OrchestratorAction_SendEntityMessage{
+			SendEntityMessage: &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityOperationSignaled{
+				EntityOperationSignaled: &dt.EntityOperationSignaledEvent{RequestId: "1", Operation: "sync", TargetInstanceId: wire.FromText("@box@a")},
+			}},
+		}})
+		start := &dt.OperationAction{OperationActionType: &dt.OperationAction_StartNewOrchestration{
+			StartNewOrchestration: &dt.StartNewOrchestrationAction{InstanceId: "sync", Name: "script"},
+		}}
+		p.operate(p.next(), "1", start, start)
+		time.Sleep(time.Second) // of simulated time
+		if n := strings.Count(w.logged(), "edition 2 keeps the ended run"); n > 1 || (n == 1) != safe {
+			t.Errorf("%d warnings for two starts", n)
 		}
 	})
 }

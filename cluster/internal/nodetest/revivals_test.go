@@ -89,7 +89,7 @@ func (q *quietRuns) stayFor(d time.Duration, turns int) {
 func TestQuietRunsContinueAfterARollback(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 		q := newQuietRuns(w)
-		w.tells(time.Second, q.refs[0], "its last turn with no action", "roll it back")
+		w.tells(time.Second, q.refs[0], "its last turn with no action", "roll it back", "--edition 2")
 		q.stayFor(sweepTime, 0)
 		counts, err := w.nodes["n1"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: "default", By: history.GroupByCause})
 		if q.must(err); len(counts.Groups) > 0 {
@@ -97,7 +97,7 @@ func TestQuietRunsContinueAfterARollback(t *testing.T) {
 		}
 
 		q.useEdition2()
-		q.stayFor(2*sweepTime, len(q.refs)) // empty answers, and only once
+		q.stayFor(2*sweepTime, 2*len(q.refs)) // only once, with the whole history and the cut one
 		q.deploy(javaScript, errors.New("this SDK reports it"))
 		q.stayFor(sweepTime, len(q.refs))
 

@@ -121,13 +121,19 @@ type startedErrand struct {
 	ref leader.InstanceRef
 }
 
-// startErrands starts errands until ctx ends.
+// startErrands starts errands until ctx ends. At some point, their task hub may get edition 2.
 func (c *client) startErrands(ctx context.Context) {
+	hasEdition := false
 	for pause(ctx, time.Duration(c.rng.IntN(8000))*time.Millisecond) {
 		if !c.managed.Load() {
 			continue
 		}
 		e := errand{Token: c.rng.Uint64() >> 12, Activities: 1 + c.rng.IntN(3), Depth: c.rng.IntN(2)}
+		if n := c.world.running(0); n != nil && !hasEdition && e.Token%10 == 0 {
+			attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
+			hasEdition = n.SetTaskHub(attempt, errandHub, &history.HubSettings{Edition: 2}) == nil
+			cancel()
+		}
 		if ref, ok := c.startIn(errandHub, "errand-", errandName, e); ok {
 			c.mu.Lock()
 			c.errands = append(c.errands, startedErrand{e, ref})

@@ -128,6 +128,18 @@ func (t *Task) Await(out any) error {
 	return json.Unmarshal(t.result, out)
 }
 
+// AwaitEvent waits for an external event. Its errors are like those of [Task.Await].
+func (o *Orchestration) AwaitEvent(name string) error {
+	for len(o.unread) > 0 {
+		if e := o.next(); e.GetEventRaised().GetName() == name {
+			return nil
+		} else if err := o.apply(e); err != nil {
+			return err
+		}
+	}
+	return errWaiting
+}
+
 func (o *Orchestration) next() *durabletask.HistoryEvent {
 	e := o.unread[0]
 	o.unread = o.unread[1:]
