@@ -63,7 +63,8 @@ func TestSDKRepairTakesNoActionID(t *testing.T) {
 }
 
 func TestSDKCleanupWaitsForCodeWithTheEdition(t *testing.T) {
-	withScript(t, func(w *testCluster, old *puppet, ref leader.InstanceRef) {
+	withThreeNodes(t, func(_ *testing.T, w *testCluster) {
+		old, ref := w.puppet("n1", workers.Hello{}), w.submit(startOf("script", "s", 0))
 		old.decideIn2(old.next())
 		old.cancelRun(ref)
 		old.decide(old.turnWith(toldOfCancel), stepAction(1, "ship"))
