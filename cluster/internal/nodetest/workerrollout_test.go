@@ -55,6 +55,8 @@ func TestSDKRepairTakesNoActionID(t *testing.T) {
 		p.decide(p.turnOffering("repaired=1-1,3-4"), throwAction("NonDeterminismError"))
 		pass(time.Second)
 		w.whySays(ref, "does not fit the history")
+		p.leave()
+		p = w.puppet("n1", workers.Hello{})
 		p.decideRepaired(p.next(), "[5,5]", endAction(history.Completed, "1"))
 		if in := w.endsAs(ref, history.Completed, "1"); string(in.CustomStatus) != "7" {
 			t.Errorf("the status is %s", in.CustomStatus)
@@ -70,9 +72,11 @@ func TestSDKCleanupWaitsForCodeWithTheEdition(t *testing.T) {
 		old.decide(old.turnWith(toldOfCancel), stepAction(1, "ship"))
 		pass(time.Second)
 		w.whySays(ref, "cannot clean up")
-		old.decideIn2(old.turnWith(toldOfCancel), stepAction(1, "refund"))
-		old.finish(old.next(), "1")
-		old.decideIn2(old.turnWith(toldOfCancel+" 1:ok"), throwAction("RepriseCanceled"))
+		old.leave()
+		p := w.puppet("n1", workers.Hello{})
+		p.decideIn2(p.turnWith(toldOfCancel), stepAction(1, "refund"))
+		p.finish(p.next(), "1")
+		p.decideIn2(p.turnWith(toldOfCancel+" 1:ok"), throwAction("RepriseCanceled"))
 		w.endsAs(ref, history.Canceled, "")
 	})
 }
