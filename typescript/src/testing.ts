@@ -57,7 +57,8 @@ export class DevNode implements AsyncDisposable {
 
   /** Starts a worker with the code that register gives it. It stops with the node. */
   async startWorker(register: (worker: Worker) => unknown, options?: ConstructorParameters<typeof Worker>[0]): Promise<void> {
-    const worker = new Worker(withDefaults<NonNullable<typeof options>>({ ...this.connection, shutdownTimeoutMs: 1000 }, options));
+    const filled = withDefaults<NonNullable<typeof options>>({ ...this.connection, shutdownTimeoutMs: 1000 }, options);
+    const worker = new Worker({ ...options, ...filled }); // undefined filters are off
     await register(worker);
     await worker.start();
     this.#workers.push(worker);

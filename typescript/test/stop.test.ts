@@ -119,7 +119,7 @@ test("an undefined option leaves the declared one", async () => {
 });
 
 test("undefined filters are off, as in the SDK", async () => {
-  await node.startWorker(() => undefined, { workItemFilters: undefined });
-  const state = await node.client.waitForOrchestrationCompletion(await node.client.scheduleNewOrchestration("nobody's"));
-  assert.match(state?.failureDetails?.errorType ?? "", /NotRegistered/);
+  await node.startWorker((worker) => worker.addNamedOrchestrator("unlisted", () => 1), { workItemFilters: undefined });
+  assert.equal(await outputOf(await node.client.scheduleNewOrchestration("unlisted")), 1);
+  assert.doesNotMatch(await node.command("workers", "--output", "json"), /"unlisted"/);
 });
