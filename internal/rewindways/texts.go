@@ -136,3 +136,5 @@ func Choices(undone history.Undone, g *history.Guard) string {
 	}
 	return strings.Join(words, " ")
 }
+
+const uncancelsText = "This takes the cancellation back, and the run does the rest of its work. If nobody wants that, finish its cleanup by hand instead"

@@ -62,6 +62,9 @@ func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 // It allows repeats only where a guard does not help.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if w.Plan = p.Plan; !Refused(p) {
+		if p.Plan != nil && p.Plan.Point == history.PointEnded {
+			w = w.with(uncancelsText)
+		}
 		return []Way{w}, nil
 	}
 	if p.Plan == nil || len(p.Plan.Objections) == 0 {
