@@ -51,7 +51,8 @@ func (it *item) beforeLastStep() (*item, error) {
 		return nil, fmt.Errorf("decode the history: %w", err)
 	}
 	last := len(past.PastEvents) - 1
-	for last >= 0 && past.PastEvents[last].GetEventId() < 0 {
+	// Python takes all unlocks of a section at the first one, so an unlock does not count as a step.
+	for last >= 0 && (past.PastEvents[last].GetEventId() < 0 || past.PastEvents[last].GetEntityUnlockSent() != nil) {
 		last--
 	}
 	if last < 0 {

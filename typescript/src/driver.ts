@@ -130,6 +130,8 @@ export class Driver {
     if (task.isFailed && afterValue && !this.#mayRepair()) return undefined;
     const over = new Until(() => this.#hasEnded(task) || (this.#isCanceled() && isIdle(this.#o, task)));
     if (!over.isComplete) {
+      const lost = this.#failedWinner();
+      if (lost && !this.isShielded && isIdle(this.#o, task)) throw this.#refuse(lost);
       this.#refusals = [];
       yield over;
     }
@@ -170,6 +172,10 @@ export class Driver {
     const mistake = this.#mistake();
     if (mistake || this.isShielded) return mistake;
     if (this.#isCanceled()) return this.#takeCancellation();
+    return this.#failedWinner();
+  }
+
+  #failedWinner(): Error | undefined {
     return [...this.scopes].flatMap((scope) => [...scope.failedWinners])[0]?.getException();
   }
 

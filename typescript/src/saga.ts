@@ -105,7 +105,9 @@ export class Saga {
       const result = yield* body(this);
       this.#ended = true;
       this.#driver.refuseMistakes();
-      for (const task of this.#scope.unseen) yield task;
+      const open = [...this.#scope.unseen];
+      yield new Until(() => open.some((task) => task.isFailed) || open.every((task) => task.isComplete));
+      for (const task of [...open.filter((task) => task.isFailed), ...open]) yield task;
       this.#driver.scopes.delete(this.#scope);
       if (this.#o.isReplaying) this.#driver.sagas.delete(this.#label);
       else if (this.#label) this.#driver.sagas.set(this.#label, true);

@@ -26,6 +26,22 @@ test("nothing begins after a failed step has won a whenAny", () =>
     yield* Ship.call(o, 1);
   }).play("start => charge, timer", "fail charge => TaskFailedError"));
 
+test("nothing waits after a failed step has won a whenAny", () =>
+  inSaga(async function* (o, saga) {
+    yield whenAny([saga.start(Charge, Refund, 1), o.createTimer(1)]);
+    yield o.waitForExternalEvent("paid");
+  }).play("start => charge, timer", "fail charge => TaskFailedError"));
+
+test("a failure at the end of a saga cancels an older step", async () => {
+  const run = inSaga(async function* (o, saga) {
+    saga.start(Other, Refund, 1);
+    saga.start(Charge, Refund, 1);
+    yield o.createTimer(1);
+  });
+  await run.play("start => other, charge, timer", "fire timer =>", "fail charge =>");
+  assert.match(run.status ?? "", /"cancel":\[1\]/);
+});
+
 test("no catch in a saga swallows a cancellation, even in an endless loop", async () => {
   for (const tries of [2, Infinity]) {
     await inSaga(async function* (o, saga) {
