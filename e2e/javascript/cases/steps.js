@@ -146,7 +146,8 @@ export const cases = {
     await hub.answer(await stream.next(), [scheduleTask(0, { name: "work" })]);
     await hub.complete(await stream.next("activityrequest"), { failureDetails });
     const child = await stream.next();
-    assert.deepEqual(child.neweventsList[1].taskfailed.failuredetails, want);
+    const mark = hub.losesAnswers ? "reprise.outcome=unknown\n" : ""; // the lost attempt may have acted
+    assert.deepEqual(child.neweventsList[1].taskfailed.failuredetails, { ...want, stacktrace: { value: mark + "at line 1" } });
     await hub.answer(child, [complete(1, { orchestrationStatus: Status.FAILED, failureDetails })]);
     assert.deepEqual((await stream.next()).neweventsList[1].suborchestrationinstancefailed.failuredetails, want);
     assert.deepEqual((await hub.call("getInstance", { instanceId: "c", getInputsAndOutputs: true })).orchestrationstate.failuredetails, want);

@@ -14,8 +14,8 @@ import (
 
 // Flags of client commands whose variables need care.
 var (
-	// In a node's environment, these are the name of the node and the version of its image.
-	AmbiguousFlags = []string{"name", "version"}
+	// In a node's environment, these are the name of the node, the version of its image and the edition of a new cluster.
+	AmbiguousFlags = []string{"name", "version", "edition"}
 	// Both a node and a client command read these. Only zone means something else to each.
 	SharedFlags     = []string{"tls-ca", "tls-cert", "tls-key", "payload-key", "zone"}
 	confirmingFlags = []string{"yes", "force"}
