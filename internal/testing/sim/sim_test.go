@@ -83,6 +83,15 @@ func TestSimulation(t *testing.T) {
 		sum.Followed += r.Followed
 		sum.Restored += r.Restored
 	}
+	if dose.Full() && sum.Stale < minStale { // a few short lives may never draw the fault that causes them
+		o := all
+		o.Life, o.Faults = 2*time.Minute, []string{"refused proposals"}
+		synctest.Test(t, func(t *testing.T) {
+			r := Run(o)
+			checkReport(t, r)
+			sum.Stale += r.Stale
+		})
+	}
 	if void := sum.Void(); dose.Full() && void != "" {
 		t.Errorf("the run is void: %s", void)
 	}
