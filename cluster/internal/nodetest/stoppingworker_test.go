@@ -24,7 +24,7 @@ func TestHeartbeatsKeepTheAttemptOfAStoppingWorker(t *testing.T) {
 			p.must(err)
 			beat = func(times int) {
 				for range times {
-					time.Sleep(800 * time.Millisecond)
+					time.Sleep(800 * time.Millisecond) // of simulated time, between heartbeats
 					p.must(w.nodes["n3"].HeartbeatActivity(w.within(time.Minute), leader.HeartbeatRequest{Token: token}))
 				}
 			}
@@ -48,7 +48,7 @@ func TestHeartbeatsKeepTheAttemptOfAStoppingWorker(t *testing.T) {
 			}
 			other.decide(turn, endAction(history.Failed, ""))
 			other.leave()
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // until all nodes know that it has gone
 		}
 
 		p, other, it, beat := leaves("stops")

@@ -39,8 +39,8 @@ type Claims struct {
 	// doubts counts the doubtful steps, and doubtful is a Bloom filter of their names.
 	doubts   int
 	doubtful uint64
-	// The code has gone on from the decisions up to left: to an old step, or in a later turn to a new one, as it has
-	// from those up to leftForNew.
+	// left is the last decision after which the code has asked for an old step, or in a later turn for a new one.
+	// leftForNew counts only the new ones.
 	left, leftForNew int32
 	// before is the last decision of earlier turns, and newest the last that may be held. They are not stored.
 	before, newest int32
