@@ -22,8 +22,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 		}
 		all := append(onDeadlock(hub, t), a.orMisspelt(last.Cause, facts, a.on(last.Cause))...)
 		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause) == reason.UnknownField { // so nothing runs twice
-			again := a.command("start", []string{"NAME"}, "--id", string(a.id), "--replace", history.Pending.String(), "--input", "JSON")
-			all = slices.Insert(all, 0, Advice{"If a client has misspelt the field, start it again with the right input", again})
+			all = slices.Insert(all, 0, Advice{"If a client has misspelt the field, start it again with the right input", a.startAgain(history.Pending)})
 		}
 		if facts.Canceling && last.Cause.Kind == history.WaitsForQueue {
 			all = append(all, Advice{"Or end it without its cleanup", a.about("terminate")})

@@ -14,3 +14,14 @@ func hasInvalidMessage(f *history.Failure) bool {
 	}
 	return false
 }
+
+// hasUnreadInput reports whether a run may have failed because its input cannot be decoded. It has made no step then,
+// so a new start repeats nothing.
+func hasUnreadInput(f *history.Failure, rewind *history.Plan) bool {
+	return f.Code == "reprise.payload" && len(rewind.Steps) == 0 && !hasInvalidMessage(f)
+}
+
+// startAgain returns the command that replaces a run with a status by one with another input.
+func (a advisor) startAgain(status history.Status) []string {
+	return a.command("start", []string{"NAME"}, "--id", string(a.id), "--replace", status.String(), "--input", "JSON")
+}

@@ -70,6 +70,9 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 		return nil
 	}
 	answer.Sentences = append(answer.Sentences, aboutPlan(p)...)
+	if hasUnreadInput(f.Failure, p.Plan) {
+		answer.Advice = slices.Insert(answer.Advice, 0, Advice{"A rewind keeps the input. If that is wrong, start it again with the right one", a.startAgain(history.Failed)})
+	}
 	if len(p.Undone) > 0 && p.Undone[0].Instance != a.id && slices.Contains(p.Plan.Objections, history.ObjectionKeepOnly) {
 		owner := advisor{a.hub, p.Undone[0].Instance}
 		answer.Advice = append(answer.Advice, Advice{fmt.Sprintf("That saga is in %s. See whether its rewind can redo the steps", owner.id), owner.about("why")})
