@@ -37,8 +37,8 @@ type branch struct {
 	actedLate bool
 	// startsStep is true while it starts a step of a saga.
 	startsStep bool
-	// undoes counts the sagas whose steps it is undoing.
-	undoes int
+	// undoes counts the failed sagas that it is undoing. cleansUp also counts its calls of [Saga.Undo].
+	undoes, cleansUp int
 	// refusedStep is the error of the last step that a failed saga has refused.
 	refusedStep error
 }

@@ -38,7 +38,7 @@ func (o *Orchestration) newCall(what string) *future {
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
 		b.called, f.hasUndo = true, b.startsStep
-		f.cleanup = b.undoes > 0 || o.shielded() && o.scope.inCanceled()
+		f.cleanup = b.cleansUp > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {

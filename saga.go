@@ -42,7 +42,7 @@ type Saga struct {
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
 	panics int
-	// o is nil before the first [Step], because Add gets none.
+	// o is nil while the saga has only functions of Add, which gets none.
 	o *Orchestration
 }
 
@@ -134,7 +134,17 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 	return f
 }
 
-// Add registers a function that runs if the orchestration fails. what names it in errors.
+// OnFailure registers a function that runs if the orchestration fails, in its turn among the undos of the steps. what
+// names it in errors, and in the status of a run that is terminated before that.
+//
+// Prefer [Step] for the undo of a call: it also knows whether the call may have acted, and lets a rewind redo it.
+func (s *Saga) OnFailure(o *Orchestration, what string, undo func(o *Orchestration) error) {
+	s.o = o
+	s.Add(what, undo)
+}
+
+// Add is like [Saga.OnFailure], which you should use instead. Add does not know its run, so the status of a terminated
+// run names nothing of a saga that has only such functions.
 func (s *Saga) Add(what string, undo func(o *Orchestration) error) {
 	s.add(sagaStep{what: what, undo: undo})
 	s.lastAdd = nextMoment()
@@ -344,6 +354,10 @@ func (s *Saga) beginUndo(o *Orchestration) engine.Undoing {
 
 // undoSteps waits for the steps and undoes them, newest first. It adds those to failed that it cannot undo.
 func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaStep, failed *CompensationError) {
+	if b := o.branch(); o.edition2() {
+		b.cleansUp++
+		defer func() { b.cleansUp-- }()
+	}
 	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {
@@ -351,7 +365,7 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 				f.end(errReturned, errReturned.Reason)
 			}
 			o.wait(func() bool { return f.done })
-			futures = append(futures, f)
+			f.seen, futures = true, append(futures, f) // the undo settles it, whatever its outcome is
 		}
 	}
 	awaitEnd(o, s.grace(o), futures)

@@ -13,11 +13,11 @@ import (
 // termination has left, and 20 of earlier executions. A last item counts the rest.
 //
 // A forced end also lists an activity that was canceled and is still in its grace. It lists a function of Saga.Add
-// only if the saga also has a Step, or has begun to undo. So a saga with only such functions lists nothing.
+// only if the saga also has a Step or a function of Saga.OnFailure, or has begun to undo.
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
 // turn lists the steps of the new history. A listed step that a rewind redoes stays listed, because the effect of its
-// old call may still exist. A purge deletes the list with the instance, and so does retention.
+// old call may still exist. A purge deletes the list with the instance.
 type StepToCheck struct {
 	// Step names it, such as `activity "card.charge"`.
 	Step string `json:"step,omitempty"`

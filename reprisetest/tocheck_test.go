@@ -273,6 +273,80 @@ func TestSagaUndoesStepWithFullStream(t *testing.T) {
 	}
 }
 
+func TestAnUndoneLoserIsNotNamed(t *testing.T) {
+	r, rented := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		boats := []reprise.Future[reprise.None]{reprise.Step(o, &saga, rentBoat, returnBoat, 1), reprise.Step(o, &saga, rentBoat, returnBoat, 2)}
+		if err := o.Sleep(time.Minute); err != nil { // so that both succeed
+			return err
+		}
+		for winner := range reprise.AsCompleted(o, boats...) {
+			return saga.Undo(o, boats[1-winner])
+		}
+		return errors.New("no winner")
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		c, before := start(t, r).Client(), rented.Load()
+		err := sail(t, c, 0)
+		if steps := stepsAtEnd(t, c); err != nil || len(steps) > 0 || rented.Load() > before+1 {
+			t.Errorf("%v; %d boats; to check: %v", err, rented.Load()-before, steps)
+		}
+	})
+}
+
+func TestAnUndoThatOutlastsACancellationIsNotNamed(t *testing.T) {
+	slowReturn := reprise.NewActivity[int, reprise.None]("boat.return-slowly")
+	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		reprise.Step(o, &saga, rentBoat, returnBoat, 1)
+		boat := reprise.Step(o, &saga, rentBoat, slowReturn, 2)
+		if _, err := boat.Await(o); err != nil {
+			return err
+		}
+		return errors.Join(saga.Undo(o, boat), o.Canceled())
+	})
+	reprise.Bind(r, slowReturn, reprise.NoOutput(func(context.Context, int) error { time.Sleep(20 * time.Second); return nil }))
+	bothWays(t, func(t *testing.T, start starter) {
+		c := start(t, r).Client()
+		run, err := client.Run(t.Context(), c, boatTrip, 0, client.WithID("trip"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second) // into the undo
+		if err := client.Cancel(t.Context(), c, "trip"); err != nil {
+			t.Fatal(err)
+		}
+		_, err = run.Result(t.Context())
+		if steps := stepsAtEnd(t, c); !errors.Is(err, reprise.ErrCanceled) || errors.Is(err, reprise.ErrOutcomeUnknown) || len(steps) > 0 {
+			t.Errorf("%v; to check: %v", err, steps)
+		}
+	})
+}
+
+func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
+	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		saga.OnFailure(o, "the deposit", func(*reprise.Orchestration) error { return nil })
+		return o.WaitUntilCanceled()
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		c := start(t, r).Client()
+		if _, err := client.Run(t.Context(), c, boatTrip, 0, client.WithID("trip")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if err := c.Terminate(t.Context(), "trip", nil); err != nil {
+			t.Fatal(err)
+		}
+		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != "the deposit was not undone" {
+			t.Error(got)
+		}
+	})
+}
+
 func TestTerminationNamesTheStepsThatStay(t *testing.T) {
 	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga

@@ -58,6 +58,8 @@ func (c *checker) checkCall(s site) {
 		report(unshieldedCleanup, shownName(s.callee))
 	case isAPI(s.callee, "Saga.Compensate") && c.isDeferred(s) && c.missesResult(s):
 		report(otherError, shownName(s.callee))
+	case isAPI(s.callee, "Saga.Add"):
+		report(unlistedUndo, shownName(s.callee))
 	}
 }
 
@@ -87,7 +89,7 @@ func (c *checker) givenTo(s site, i int) types.Object {
 func (c *checker) isShielded(s site) bool {
 	for i, n := range slices.Backward(s.around) {
 		if c.isOrchestrator(n) {
-			return isAPI(c.givenTo(s, i), "Orchestration.Shielded Saga.Add")
+			return isAPI(c.givenTo(s, i), "Orchestration.Shielded Saga.Add Saga.OnFailure")
 		}
 	}
 	return false

@@ -89,6 +89,14 @@ func watchesItsResult(o *orch) (err error) {
 	return release(o)
 }
 
+func registersUndos(o *orch, saga *reprise.Saga) {
+	saga.Add("the lease", release) // want `registers an undo that its status cannot name`
+	saga.OnFailure(o, "the lease", func(o *orch) error {
+		_ = o.Sleep(1)
+		return release(o)
+	})
+}
+
 func startsInMapOrder(o *orch, leases map[string]bool) {
 	for lease := range leases { // want `order of a map`
 		o.Background(func(o *orch) { o.Log().Info(lease) })
