@@ -141,7 +141,8 @@ type Config struct {
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
 	// others could not continue. Empty: a hash of the executable file.
-	// Runs and attempts show a name that you give as their release.
+	// Runs and attempts show a name that you give as their release. Give each build a name of its own: the checks
+	// for new fields take two builds with one name for the same.
 	//
 	// After a restart with the same program, the cluster tries one parked instance of each orchestrator, in case a
 	// setting has changed. If that one continues, the others follow. Code that did not return within a minute is

@@ -137,7 +137,9 @@ type binder struct {
 func (r *Router) Changed() {
 	r.indexing.Lock()
 	before, codes, now := r.index.Load(), make(map[codeKey]*code), time.Now()
-	for _, h := range r.cfg.Hosts() {
+	hosts := r.cfg.Hosts()
+	r.warnOfNamesakes(hosts)
+	for _, h := range hosts {
 		key, c := h.key(), &code{Host: h, id: rollout.ReleaseID(h.Code), final: r.cfg.Dev}
 		if known := before.codes[key]; h.Stopping && known != nil && known.Stopping {
 			c.left = known.left

@@ -56,9 +56,10 @@ type Router struct {
 	leader.Dispatcher
 	cfg Config
 
-	indexing  sync.Mutex // held while index is replaced; guards stopTimer
+	indexing  sync.Mutex // held while index is replaced; guards stopTimer and namesakes
 	index     atomic.Pointer[index]
 	stopTimer func() bool
+	namesakes map[uint64]bool // the releases of which the log has warned
 
 	// unseen stands for the code that an earlier process of the node has known. It has left when this one began.
 	unseen    code
