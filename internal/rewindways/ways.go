@@ -123,7 +123,7 @@ func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 	keep := undone(history.KeepUndone, "Keep the results of the undone steps, but only after you have restored their effects by hand")
 	switch has := func(o history.Objection) bool { return slices.Contains(p.Objections, o) }; {
 	case has(history.ObjectionKeepOnly) && choice.Choice() != history.KeepUndone:
-		return []Way{keep}
+		return []Way{keep.with("Otherwise start a new orchestration, whose steps have new keys")}
 	case has(history.ObjectionUndone) && choice.Choice() == "":
 		return []Way{undone(history.RedoUndone, "Run the undone steps again, with new idempotency keys. A refunded payment is charged again"), keep}
 	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):

@@ -195,7 +195,7 @@ func (s *consequences) ofResume(in leader.Instance) {
 }
 
 func (s *consequences) ofRestart(in leader.Instance, newID bool) {
-	s.add("%q starts from the beginning, with the same input.", in.Name)
+	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
 	s.add("All activities run again, also those that succeeded. They get new idempotency keys.")
 	switch {
 	case !newID:

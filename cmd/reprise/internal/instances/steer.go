@@ -48,7 +48,8 @@ func RestartCommand(p *cli.Program) *cobra.Command {
 		Use:   "restart ID | restart FILTERS",
 		Short: "Start an orchestration again with the same input, and print its ID",
 		Long: `Start an orchestration again, with the same name, version, input, tags and timeout. All
-activities run again. Print the ID of the new instance.
+activities run again. If it has continued as new, that applies only to its last execution.
+Print the ID of the new instance.
 
 The new instance replaces the old one, which must have ended. With --new-id or --id, the
 old one stays as it is, and may still run.`,
