@@ -32,14 +32,15 @@ func TestMain(m *testing.M) {
 		bindEditionTeller(r)
 	}
 	testcluster.Main(map[string]func(){
-		"node":       func() { testcluster.RunNode(binding) },
-		"slow disk":  func() { testcluster.RunNode(binding, slowDisk) },
-		"plain node": func() { testcluster.RunNode(func(*reprise.Registry) {}) },
-		"busy":       keepCoreBusy,
-		"go worker":  runGoWorker,
-		lifeRole:     runLifeNode,
-		openRunsRole: runOpenRunsNode,
-		"memory":     func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
+		"node":         func() { testcluster.RunNode(binding) },
+		"slow disk":    func() { testcluster.RunNode(binding, slowDisk) },
+		"plain node":   func() { testcluster.RunNode(func(*reprise.Registry) {}) },
+		"busy":         keepCoreBusy,
+		"go worker":    runGoWorker,
+		lifeRole:       runLifeNode,
+		openRunsRole:   runOpenRunsNode,
+		openWorkerRole: runUpgradedWorker,
+		"memory":       func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
 	})
 	os.Exit(heavy.Run(m))
 }

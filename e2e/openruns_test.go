@@ -70,7 +70,7 @@ func TestOpenRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // they mostly wait
 			waves := []string{belowLevel, acrossLevel, aboveLevel}
-			s := startOpenStory(t, old, waves)
+			s := startOpenStory(t, testcluster.Config{Nodes: 1, Role: openRunsRole, Program: old}, waves)
 			for _, wave := range waves {
 				s.open(wave)
 			}
@@ -79,10 +79,7 @@ func TestOpenRuns(t *testing.T) {
 			s.restart(s.node.Kill, waves...)
 			s.finish(belowLevel)
 
-			eventually(t, "the level has risen", func() bool {
-				level, err := s.api.UpgradeCluster(s.ctx)
-				return err == nil && level == layout.FormatLevel
-			})
+			s.raiseLevel()
 			s.finish(acrossLevel)
 
 			s.restart(s.node.Stop, aboveLevel) // after a second crash, the node would try the held steps one at a time
@@ -94,14 +91,16 @@ func TestOpenRuns(t *testing.T) {
 	}
 }
 
-// openStory is one node with its bank.
+// openStory is a cluster with its bank.
 type openStory struct {
 	t       *testing.T
 	ctx     context.Context
 	cluster *testcluster.Cluster
-	node    *testcluster.Node
+	node    *testcluster.Node // the first one
 	api     *client.Client
 	bank    *teller
+	bankURL string
+	guard   *history.Guard           // of rewinds; the previous release has none
 	readers map[string][]*openReader // by wave
 }
 
@@ -112,14 +111,16 @@ type openReader struct {
 	cursor  client.Cursor
 }
 
-func startOpenStory(t *testing.T, program string, waves []string) *openStory {
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+func startOpenStory(t *testing.T, nodes testcluster.Config, waves []string) *openStory {
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	s := &openStory{t: t, ctx: ctx, bank: newTeller(t, waves...), readers: map[string][]*openReader{}}
 	server := httptest.NewServer(s.bank)
 	t.Cleanup(server.Close)
+	s.bankURL = server.URL
+	nodes.Dir, nodes.Partitions, nodes.Extra = t.ArtifactDir(), 4, s.bankURL
 	var err error
-	s.cluster, err = testcluster.Start(ctx, testcluster.Config{Dir: t.ArtifactDir(), Nodes: 1, Partitions: 4, Role: openRunsRole, Program: program, Extra: server.URL})
+	s.cluster, err = testcluster.Start(ctx, nodes)
 	s.must(err)
 	t.Cleanup(s.cluster.Close)
 	s.must(s.cluster.Ready(ctx))
@@ -171,6 +172,13 @@ func (s *openStory) restart(end func() error, waves ...string) {
 	for _, wave := range waves {
 		s.awaitHeld(heldRuns(wave))
 	}
+}
+
+func (s *openStory) raiseLevel() {
+	eventually(s.t, "the level has risen", func() bool {
+		level, err := s.api.UpgradeCluster(s.ctx)
+		return err == nil && level == layout.FormatLevel
+	})
 }
 
 // finish adds runs to the queues of a wave, lets the bank answer, and waits for the ends.

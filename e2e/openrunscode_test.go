@@ -2,7 +2,7 @@
 
 package e2e
 
-// TestOpenRuns also builds this file with the previous release.
+// The tests of open runs also build this file with the previous release.
 
 import (
 	"context"
@@ -10,16 +10,28 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
 	nodes "github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/worker"
 )
 
-const openRunsRole = "open runs"
+const (
+	openRunsRole   = "open runs"
+	openWorkerRole = "open runs on a worker"
+)
+
+// The environment variables of a worker: the addresses of the nodes, and the name of its release.
+const (
+	workerNodes   = "E2E_NODES"
+	workerRelease = "E2E_RELEASE"
+)
 
 var (
 	// openSaga books the steps of its input, and undoes them if one fails. The first letter of a step says how it runs.
@@ -39,6 +51,20 @@ var (
 // allowSlowLocals keeps a node from parking the runs whose local activities wait for the test.
 func allowSlowLocals(c *nodes.Config) {
 	c.TuneLeader = func(l *leader.Config) { l.Limits.Stuck = 10 * time.Minute }
+}
+
+// runOpenWorker is the role of a worker process, which runs until it is killed.
+func runOpenWorker(edition reprise.RegistryOption) {
+	c, err := client.Dial(strings.Fields(os.Getenv(workerNodes)))
+	if err != nil {
+		testcluster.Fatal(err)
+	}
+	r := reprise.NewRegistry(edition)
+	bindOpenRuns(r)
+	go testcluster.Serve(testcluster.Self(), nil, nil)
+	if err := worker.Run(context.Background(), c, r, worker.WithProgram(os.Getenv(workerRelease))); err != nil {
+		testcluster.Fatal(err)
+	}
 }
 
 func bindOpenRuns(r *reprise.Registry) {
@@ -73,7 +99,8 @@ func runOpenSaga(o *reprise.Orchestration, steps string) (err error) {
 	return nil
 }
 
-// runOpenSteps knows more steps: p publishes, w writes to the stream, and "away" waits for an event without its place.
+// runOpenSteps knows more steps: p publishes, w writes to the stream, r races against an event, and "away" waits for
+// an event without its place.
 func runOpenSteps(o *reprise.Orchestration, steps string) (err error) {
 	for step := range strings.FieldsSeq(steps) {
 		switch {
@@ -83,6 +110,8 @@ func runOpenSteps(o *reprise.Orchestration, steps string) (err error) {
 			err = openWords.Publish(o, step)
 		case step[0] == 'l':
 			_, err = openBook.Call(o, step, reprise.Local(), reprise.Timeout(10*time.Minute))
+		case step[0] == 'r':
+			err = raceOpenStep(o, step)
 		case step[0] == 'w':
 			_, err = openWrite.Call(o, step)
 		default:
@@ -95,9 +124,21 @@ func runOpenSteps(o *reprise.Orchestration, steps string) (err error) {
 	return nil
 }
 
+// raceOpenStep books a step, and takes it back if the event comes first. It does so as edition 1 requires.
+func raceOpenStep(o *reprise.Orchestration, step string) error {
+	booking := openBook.Start(o, step)
+	first, _, err := reprise.Any(o, booking, openGoOn.Receive(o))
+	if err != nil || first == 0 {
+		return err
+	}
+	reprise.AwaitEnd(o, reprise.DefaultGrace, booking)
+	_, err = openUnbook.Call(o, step)
+	return err
+}
+
 func callTeller(ctx context.Context, step string) error {
 	attempt := reprise.Attempt(ctx)
-	query := url.Values{"run": {string(attempt.Instance)}, "step": {step}, "key": {attempt.Key}}
+	query := url.Values{"run": {string(attempt.Instance)}, "step": {step}, "key": {attempt.Key}, "release": {os.Getenv(workerRelease)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, testcluster.Self().Extra+"?"+query.Encode(), nil)
 	if err != nil {
 		return err

@@ -10,16 +10,18 @@ import (
 	"testing"
 )
 
-// teller is the bank of TestOpenRuns. It books each key once. A step with "!" gets no answer until its wave is
-// released, although it is booked. One with "x" is declined, and one with "?" is declined from its second call on.
-// It is safe for concurrent use.
+// teller is the bank of the open runs. It books each key once. A step with "!" gets no answer until its wave is
+// released, although it is booked. One with "x" is declined, one with "%" is declined at its first call, and one with
+// "?" from its second call on. It is safe for concurrent use.
 type teller struct {
 	t     *testing.T
 	gates map[string]chan struct{} // by wave; a release closes it
 
 	mu      sync.Mutex // guards the fields below
 	booked  []booking
-	keys    map[booking]string
+	keys    map[booking]string  // of the calls that no opposite has followed
+	spent   map[string]bool     // the keys that are booked
+	callers map[string][]string // by run: the releases of the workers that have called
 	calls   map[booking]int
 	waiting map[booking]int
 }
@@ -35,8 +37,25 @@ func (b booking) holds() bool {
 	return strings.Contains(b.step, "!")
 }
 
+// isDeclined reports whether the bank declines the nth call.
+func (b booking) isDeclined(n int) bool {
+	has := func(sign string) bool { return strings.Contains(b.step, sign) }
+	return !strings.HasPrefix(b.step, "-") && (has("x") || has("%") && n == 1 || has("?") && n > 1)
+}
+
+// opposite returns the undo of a step, or the step of an undo.
+func (b booking) opposite() booking {
+	if step, undo := strings.CutPrefix(b.step, "-"); undo {
+		return booking{b.run, step}
+	}
+	return booking{b.run, "-" + b.step}
+}
+
 func newTeller(t *testing.T, waves ...string) *teller {
-	b := &teller{t: t, gates: map[string]chan struct{}{}, keys: map[booking]string{}, calls: map[booking]int{}, waiting: map[booking]int{}}
+	b := &teller{
+		t: t, gates: map[string]chan struct{}{}, keys: map[booking]string{}, spent: map[string]bool{},
+		calls: map[booking]int{}, waiting: map[booking]int{}, callers: map[string][]string{},
+	}
 	for _, wave := range waves {
 		b.gates[wave] = make(chan struct{})
 	}
@@ -45,7 +64,7 @@ func newTeller(t *testing.T, waves ...string) *teller {
 
 func (b *teller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := booking{r.FormValue("run"), r.FormValue("step")}
-	accepted := b.book(call, r.FormValue("key"))
+	accepted := b.book(call, r.FormValue("key"), r.FormValue("release"))
 	if call.holds() {
 		b.wait(call, 1)
 		defer b.wait(call, -1)
@@ -60,22 +79,28 @@ func (b *teller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (b *teller) book(call booking, key string) (accepted bool) {
+func (b *teller) book(call booking, key, release string) (accepted bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if key == "" || b.spent[key] && b.keys[call] != key {
+		b.t.Errorf("%v has the key %q, which is empty or used up", call, key)
+	}
 	for other, known := range b.keys {
-		if key == "" || (other == call) != (known == key) {
+		if (other == call) != (known == key) {
 			b.t.Errorf("%v has the key %q, and %v had %q", call, key, other, known)
 		}
 	}
 	b.keys[call] = key
 	b.calls[call]++
-	undo := strings.HasPrefix(call.step, "-")
-	if !undo && (strings.Contains(call.step, "x") || strings.Contains(call.step, "?") && b.calls[call] > 1) {
+	if !slices.Contains(b.callers[call.run], release) {
+		b.callers[call.run] = append(b.callers[call.run], release)
+	}
+	if call.isDeclined(b.calls[call]) {
 		return false
 	}
-	if b.calls[call] == 1 {
-		b.booked = append(b.booked, call)
+	if !b.spent[key] {
+		b.spent[key], b.booked = true, append(b.booked, call)
+		delete(b.keys, call.opposite()) // a rewind may redo that, with a new key
 	}
 	return true
 }
@@ -102,6 +127,22 @@ func (b *teller) callsOf(run, step string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.calls[booking{run, step}]
+}
+
+// releasesOf returns the releases that have called for a run, in the order of their first calls.
+func (b *teller) releasesOf(run string) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.callers[run])
+}
+
+// keepFirstReleases forgets all releases of each run but the one that began it.
+func (b *teller) keepFirstReleases() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for run, releases := range b.callers {
+		b.callers[run] = releases[:1]
+	}
 }
 
 // statement returns the booked steps of some runs, in their order.

@@ -34,12 +34,16 @@ var todaysCode = []string{"lifebank_test.go", "openrunscode_test.go"}
 // oldRoles run that code. They take the process over before the TestMain of the previous release runs.
 const oldRoles = `package e2e
 
-import "github.com/reprise-run/reprise/internal/testing/testcluster"
+import (
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
+)
 
 func init() {
 	roles := map[string]func(){
-		lifeRole:     func() { testcluster.RunNode(bindOrdersAndBank) },
-		openRunsRole: func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
+		lifeRole:       func() { testcluster.RunNode(bindOrdersAndBank) },
+		openRunsRole:   func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
+		openWorkerRole: func() { runOpenWorker(reprise.Recommended()) },
 	}
 	if roles[testcluster.Self().Role] != nil {
 		testcluster.Main(roles)
@@ -53,7 +57,7 @@ var previous struct {
 }
 
 // previousProgram builds this package's test program as of the previous release at the first call, and returns its
-// path. It only runs as a node, with the same orchestrators as the nodes of this program.
+// path. It only runs as a node or a worker, with the same orchestrators as the nodes of this program.
 func previousProgram(t *testing.T) string {
 	t.Helper()
 	releases.NeedHistory(t)

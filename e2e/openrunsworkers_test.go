@@ -1,0 +1,197 @@
+//go:build long
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
+)
+
+// These waves end at the new format level. They differ in their workers.
+const (
+	onOldWorkers = "stay"
+	onNewWorkers = "move"
+)
+
+// workerEdition is the environment variable with the edition of a worker of this release.
+const workerEdition = "E2E_EDITION"
+
+// operation is what an operator does to a run.
+type operation func(s *openStory, id string)
+
+// workerRuns are open or failed at the upgrade. [openRuns] explains the signs.
+var workerRuns = []struct {
+	name          string
+	code          reprise.Orchestrator[string, reprise.None]
+	steps         string
+	before, after operation // the upgrade; each may be nil
+	status        history.Status
+	statement     string
+}{
+	{"saga", openSaga, "a l1 b! c", nil, nil, history.Completed, "a l1 b! c"},
+	{"saga-fails", openSaga, "a l1 b! c x", nil, nil, history.Failed, "a l1 b! c -c -b! -l1 -a"},
+	{"saga-canceled", openSaga, "a b! c", nil, cancelRun, history.Canceled, "a b! -b! -a"},
+	{"saga-undoing", openSaga, "a b~ c x", nil, nil, history.Failed, "a b~ c -c -b~ -a"},
+	{"race-won", openSteps, "a r! c", nil, nil, history.Completed, "a r! c"},
+	{"race-lost", openSteps, "a r! c", nil, raiseRival, history.Completed, "a r! -r! c"},
+	{"race-undoing", openSteps, "a r!~ c", reachUndoOfRace, nil, history.Completed, "a r!~ -r!~ c"},
+	{"rewound-early", openSteps, "a l1 b% c! d", rewindRun(""), nil, history.Completed, "a l1 b% c! d"},
+	{"redone", openSaga, "a b% c! d", rewindRun(history.RedoUndone), nil, history.Completed, "a -a a b% c! d"},
+	{"redone-fails", openSaga, "a b% c! x", rewindRun(history.RedoUndone), nil, history.Failed, "a -a a b% c! -c! -b% -a"},
+	{"rewound", openSteps, "a l1 b% c", awaitFailure, rewindRun(""), history.Completed, "a l1 b% c"},
+	{"undone", openSaga, "a l1 b% c", awaitFailure, rewindRun(history.RedoUndone), history.Completed, "a l1 -l1 -a a l1 b% c"},
+}
+
+func awaitFailure(s *openStory, id string) { s.ends(id, history.Failed) }
+
+func rewindRun(undone history.Undone) operation {
+	return func(s *openStory, id string) {
+		awaitFailure(s, id)
+		s.must(s.api.RewindWith(s.ctx, history.InstanceID(id), client.RewindOptions{Undone: undone, Guard: s.guard}))
+	}
+}
+
+func cancelRun(s *openStory, id string) {
+	s.must(client.Cancel(s.ctx, s.api, history.InstanceID(id)))
+}
+
+// raiseRival sends the event against which a step races.
+func raiseRival(s *openStory, id string) {
+	s.awaitHeld([]string{id})
+	s.must(client.Raise(s.ctx, s.api, history.InstanceID(id), openGoOn, reprise.None{}))
+}
+
+func reachUndoOfRace(s *openStory, id string) {
+	raiseRival(s, id)
+	eventually(s.t, id+" takes its step back", func() bool { return strings.Contains(s.bank.statement(id), "-r") })
+}
+
+func runUpgradedWorker() {
+	edition, err := strconv.Atoi(os.Getenv(workerEdition))
+	if err != nil {
+		testcluster.Fatal(err)
+	}
+	runOpenWorker(reprise.Edition(edition))
+}
+
+// TestOpenRunsOnWorkers upgrades three nodes of the previous release during a canary, while runs are in the middle of
+// sagas, races and rewinds. Half of them end on the old workers. Then a program of this release takes the others over.
+func TestOpenRunsOnWorkers(t *testing.T) {
+	dose.FullOnly(t, "builds another release")
+	old := previousProgram(t)
+	for _, edition := range []int{1, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
+			t.Parallel() // they mostly wait
+			waves := []string{onOldWorkers, onNewWorkers}
+			s := startOpenStory(t, testcluster.Config{Nodes: 3, Role: "plain node", Program: old}, waves)
+			s.must(s.api.SetCanary(s.ctx, history.Canary{Release: "v2", Percent: 50}))
+			oldWorkers := []*testcluster.Cluster{s.addWorker("v1", old), s.addWorker("v2", old)}
+			for _, wave := range waves {
+				s.openOnWorkers(wave)
+			}
+
+			s.bank.keepFirstReleases() // 0.5 gives a rewound step to any release
+			for _, n := range s.cluster.Nodes {
+				s.must(n.Stop())
+				n.Use("")
+				s.must(n.Start(s.ctx))
+				s.must(s.cluster.Ready(s.ctx))
+			}
+			s.raiseLevel()
+			s.finishOnWorkers(onOldWorkers)
+			s.judgeCanary(onOldWorkers)
+
+			s.addWorker("v3", "", fmt.Sprint(workerEdition, "=", edition))
+			s.must(s.api.EndCanary(s.ctx))
+			for _, w := range oldWorkers {
+				s.must(w.Died())
+				s.must(w.Nodes[0].Kill())
+			}
+			s.awaitRepeats(onNewWorkers, "v3")
+			s.guard = &history.Guard{}
+			s.finishOnWorkers(onNewWorkers)
+			s.must(s.cluster.Died())
+		})
+	}
+}
+
+// addWorker starts a worker, and waits until the cluster knows it. An empty program is this one.
+func (s *openStory) addWorker(release, program string, env ...string) *testcluster.Cluster {
+	env = append(env, workerRelease+"="+release, workerNodes+"="+strings.Join(s.cluster.APIAddrs(), " "))
+	dir := filepath.Join(s.t.ArtifactDir(), release)
+	w, err := testcluster.Start(s.ctx, testcluster.Config{Dir: dir, Nodes: 1, Role: openWorkerRole, Program: program, Extra: s.bankURL, Env: env})
+	s.must(err)
+	s.t.Cleanup(w.Close)
+	eventually(s.t, release+" has connected", func() bool {
+		known, err := s.api.Releases(s.ctx)
+		s.must(err)
+		return slices.ContainsFunc(known.All, func(r history.ReleaseUse) bool { return r.Release == release && r.Workers > 0 })
+	})
+	return w
+}
+
+// openOnWorkers brings the runs of a wave to the point at which the upgrade finds them.
+func (s *openStory) openOnWorkers(wave string) {
+	for _, r := range workerRuns {
+		id := wave + "-" + r.name
+		if s.start(id, r.code, r.steps); r.before != nil {
+			r.before(s, id)
+		}
+	}
+	s.awaitHeld(heldOnWorkers(wave))
+}
+
+func heldOnWorkers(wave string) (runs []string) {
+	for _, r := range workerRuns {
+		if strings.ContainsAny(r.steps, "!~") {
+			runs = append(runs, wave+"-"+r.name)
+		}
+	}
+	return runs
+}
+
+// awaitRepeats waits until a release has repeated the steps that the bank holds.
+func (s *openStory) awaitRepeats(wave, release string) {
+	for _, id := range heldOnWorkers(wave) {
+		eventually(s.t, id+" has moved to "+release, func() bool { return slices.Contains(s.bank.releasesOf(id), release) })
+	}
+}
+
+// finishOnWorkers lets the operator act and the bank answer, and compares the statements.
+func (s *openStory) finishOnWorkers(wave string) {
+	for _, r := range workerRuns {
+		if r.after != nil {
+			r.after(s, wave+"-"+r.name)
+		}
+	}
+	close(s.bank.gates[wave])
+	for _, r := range workerRuns {
+		id := wave + "-" + r.name
+		if s.ends(id, r.status); s.bank.statement(id) != r.statement {
+			s.t.Errorf("%s has booked %q; want %q", id, s.bank.statement(id), r.statement)
+		}
+	}
+}
+
+// judgeCanary checks that each run of a wave has stayed with one release, and that both have had runs.
+func (s *openStory) judgeCanary(wave string) {
+	runs := map[string][]string{}
+	for _, r := range workerRuns {
+		releases := strings.Join(s.bank.releasesOf(wave+"-"+r.name), " and ")
+		runs[releases] = append(runs[releases], r.name)
+	}
+	if runs["v1"] == nil || runs["v2"] == nil || len(runs) != 2 {
+		s.t.Errorf("the releases have had these runs: %v", runs)
+	}
+}
