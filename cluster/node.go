@@ -419,7 +419,7 @@ func (n *Node) connect() {
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)
 		},
-		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, EarlierHubs: n.goIndex.Hubs(), MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
+		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, EarlierHubs: n.goIndex.HubsWithWorkers(), MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
 	})
 	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
 	n.expectGoWorkers()

@@ -133,7 +133,7 @@ func (d *Dispatcher) handleTraces(_ context.Context, _ peer.NodeID, body []byte)
 // functions first, because a silence is noted before its functions are forgotten.
 func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
 	runs, traces := d.withUntracked(ids, d.functionsHere(ids)), make([]leader.FunctionTrace, len(ids))
-	lostNode, missed := d.currentLosses().last, d.whereabouts.lastMissed()
+	losses, missed := d.currentLosses(), d.whereabouts.lastMissed()
 	for i, id := range ids {
 		t, slot := &traces[i], history.SlotOf(id.Hub, id.Instance)
 		t.Runs, t.Silent = runs[i], missed[id.Hub]
@@ -143,8 +143,11 @@ func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
 		if d.cfg.SilentWorker != nil {
 			noteSilence(t, d.cfg.SilentWorker(slot))
 		}
-		if !lostNode.IsZero() && d.cfg.HadOtherSDKs != nil && d.cfg.HadOtherSDKs(id.Hub) {
-			noteSilence(t, lostNode) // they do not tell their next node what they still run
+		if !losses.last.IsZero() && d.cfg.HadOtherSDKs != nil && d.cfg.HadOtherSDKs(id.Hub) {
+			noteSilence(t, losses.last) // they do not tell their next node what they still run
+		}
+		if d.cfg.EarlierHubs[id.Hub] {
+			noteSilence(t, losses.own)
 		}
 	}
 	return traces
@@ -228,11 +231,6 @@ func (d *Dispatcher) currentLosses() nodeLosses {
 // withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
 func (d *Dispatcher) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
 	losses := d.currentLosses()
-	if time.Since(losses.own) < history.QueueGrace {
-		for i, id := range ids {
-			runs[i] = runs[i] || d.cfg.EarlierHubs[id.Hub]
-		}
-	}
 	if time.Since(losses.last) >= history.QueueGrace {
 		return runs
 	}

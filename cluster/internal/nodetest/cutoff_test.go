@@ -214,3 +214,32 @@ func TestGraceGoesOnForALostWorkerOfAnotherSDK(t *testing.T) {
 		}
 	})
 }
+
+// Only the last process of the node has seen the worker go. A step that begins later is not delayed.
+func TestGraceGoesOnForAWorkerThatWasLostBeforeARestart(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) {
+			bindLateCleanup(r, reprise.NewActivity[int, int]("step", reprise.ScheduleToClose(2*time.Minute)))
+		}
+		w.start("a", 1)
+		w.ready()
+		p := w.puppet("a", workers.Hello{})
+		ref := w.launch(w.nodes["a"], startOf("cleanup", "early", 0))
+		p.next()
+		p.leave()
+		pass(40 * time.Second)
+		w.crash("a")
+		w.start("a", 1)
+		w.ready()
+		if got := string(w.end("a", ref).Output); got != `"1m0s"` {
+			t.Errorf("the grace took %s", got)
+		}
+		p, ref = w.puppet("a", workers.Hello{}), w.launch(w.nodes["a"], startOf("cleanup", "late", 0))
+		it := p.next()
+		pass(2*time.Minute + time.Second)
+		p.finish(it, "1")
+		if got := string(w.end("a", ref).Output); got != `"0s"` {
+			t.Errorf("the grace of a later step took %s", got)
+		}
+	})
+}

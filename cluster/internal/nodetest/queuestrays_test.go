@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -144,5 +145,37 @@ func TestQueueWaitsForFunctionsThatOutliveAllNodes(t *testing.T) {
 			t.Errorf("the next run has ended with %v; the function still runs: %v", err, runs.Load())
 		}
 		pass(history.QueueGrace)
+	})
+}
+
+// The cluster cannot ask such a worker what it still runs.
+func TestQueueWaitsForAnotherSDKAfterAllNodesRestart(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, reprise.NewOrchestrator[bool, int]("job"), func(o *reprise.Orchestration, calls bool) (int, error) {
+				if !calls {
+					return 0, nil
+				}
+				return reprise.NewActivity[int, int]("foreign").Call(o, 0)
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		p := w.puppet("a", workers.Hello{})
+		old, next := startOf("job", "old", true), startOf("job", "next", false)
+		for _, req := range []leader.StartRequest{old, next} {
+			req.Queue = &history.QueueEntry{Queue: "waits", Key: "k", Limits: new(orderedQueues["waits"].Limits())}
+			w.mustStart(req)
+		}
+		p.next()
+		pass(2 * time.Second)
+		w.crash("a")
+		crashed, a := time.Now(), w.start("a", 1)
+		w.ready()
+		pass(2 * time.Second)
+		p.must(a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: old.Instance}))
+		if waited := w.end("a", next.Instance).Completed.Sub(crashed); waited < history.QueueGrace {
+			t.Errorf("the next run has ended %v of simulated time after the crash", waited)
+		}
 	})
 }
