@@ -101,7 +101,7 @@ export class Runner {
   }
 
   /**
-   * Sends a heartbeat for a worker that stops, unless the function has been silent for its heartbeatTimeout.
+   * Sends a heartbeat for a worker that stops or has lost its stream, unless the function has been silent for its heartbeatTimeout.
    * A refusal does not abort the attempt: the result of a canceled one may still count.
    */
   async keep(signal: AbortSignal): Promise<void> {

@@ -17,6 +17,9 @@ interface Internals {
   _logger: { warn(message: string): void };
 }
 
+/** A heartbeat keeps an attempt without a stream for five seconds. */
+const orphanPauseMs = 2000;
+
 /** The time from a worker's start to the end of its stop. The SDK's worker is made for only one. */
 export class Session {
   /** Is set when the stop begins. */
@@ -25,6 +28,8 @@ export class Session {
   readonly #answers: Answers;
   readonly #runners: Set<Runner>;
   readonly #ended = new AbortController();
+  /** The attempts that have outlived their stream. */
+  readonly #orphans = new WeakSet<Runner>();
 
   constructor(worker: TaskHubGrpcWorker, connection: Connection, runners: Set<Runner>) {
     this.#sdk = worker as unknown as Internals;
@@ -47,6 +52,7 @@ export class Session {
   /** Takes the SDK's new gRPC client. During the stop, it carries answers, but must not go on to ask for work. */
   adopt(stub: Stub): void {
     this.#answers.adopt(stub);
+    for (const runner of this.#runners) if (!this.#orphans.has(runner)) void this.#keepOrphan(runner);
     const hello = stub.hello.bind(stub) as Hello;
     (stub as { hello: Hello }).hello = (request, metadata, done) =>
       hello(request, metadata, (...answer) => {
@@ -76,12 +82,27 @@ export class Session {
     }
   }
 
+  /** The cluster gives an attempt to another worker if it has lost its stream or its node, and sends no heartbeats. */
+  async #keepOrphan(runner: Runner): Promise<void> {
+    this.#orphans.add(runner);
+    const { signal } = this.#ended;
+    const warn = this.#warner("after its connection has broken");
+    while (this.#runners.has(runner) && !signal.aborted) {
+      runner.keep(signal).catch(warn);
+      await pause(orphanPauseMs, signal).catch(warn);
+    }
+  }
+
+  #warner(when: string): (error: unknown) => void {
+    return (error) => {
+      if (!this.#ended.signal.aborted) this.#sdk._logger.warn(`failed to keep an activity ${when}: ${asError(error).message}`);
+    };
+  }
+
   /** The first pauses are short: a node wants a heartbeat within a second after it has seen the stream end. */
   async #keepAttempts(): Promise<void> {
     const { signal } = this.#ended;
-    const warn = (error: unknown) => {
-      if (!signal.aborted) this.#sdk._logger.warn(`failed to keep an activity during the stop: ${asError(error).message}`);
-    };
+    const warn = this.#warner("during the stop");
     for (let pauseMs = 100; !signal.aborted; pauseMs = Math.min(2 * pauseMs, 800)) {
       for (const runner of this.#runners) runner.keep(signal).catch(warn);
       await pause(pauseMs, signal).catch(warn);

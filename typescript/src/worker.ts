@@ -12,6 +12,9 @@ import type { Steps } from "./steps.ts";
 import { Publish } from "./stream.ts";
 import { requireEdition, turnsOn } from "./turn.ts";
 
+/** Without pings, a worker would not notice within the grace of its activities that the machine of its node is gone. */
+const keepalive = { "grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 5000 };
+
 /** The SDK's worker, with typed activities and orchestrators. By default it takes only the names that it has. */
 export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
@@ -22,7 +25,8 @@ export class Worker extends TaskHubGrpcWorker {
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
     const connection = new Connection(options);
-    super(connection.forSdk({ workItemFilters: "auto" as const, ...options }, () => this.#session?.metadata() ?? connection.metadata()));
+    const withDefaults = { workItemFilters: "auto" as const, ...options, options: { ...keepalive, ...options.options } };
+    super(connection.forSdk(withDefaults, () => this.#session?.metadata() ?? connection.metadata()));
     this.#connection = connection;
     requireEdition(this, this.#descriptors);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
