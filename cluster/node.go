@@ -413,8 +413,8 @@ func (n *Node) connect() {
 		Own:     jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGraceNow: n.WorkerStopGrace,
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
-		TimeLeftOnWorkers: n.pool.TimeLeft,
-		Gateway:           n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
+		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses, Witnessed: n.directory.Witnessed,
+		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence, AtLevel: n.layouts.AtLevel,
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)

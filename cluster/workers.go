@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -59,6 +60,7 @@ func (n *Node) prepareWorkers() {
 		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoSides: n.gateway.Sides, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		Hub: n.layouts.Hub, TellsSilence: func() bool { return n.layouts.Current().FormatLevel >= layout.EffectsLevel },
+		TakeResult: func(r leader.ActivityResult) bool { return n.runner.TakeResult(r) },
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.RetryOnWorkers()
@@ -128,6 +130,8 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			switch {
 			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
 				c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", "no connected worker runs it, and no node binds it"
+			case c.OnWorker && c.State == history.ActivityRunning && n.pool.HasWitnesses(hub) && c.Node != string(n.self) && n.members.Gone(peer.NodeID(c.Node)):
+				c.Reason = fmt.Sprintf("node %s of its worker is gone; without an answer, it is queued again within %v, unless it still sends heartbeats", c.Node, n.pool.LongestGrace())
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
 				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v, unless it still sends heartbeats, or only the token of the worker has expired", n.pool.LongestGrace())
 			}

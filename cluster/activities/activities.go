@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -53,9 +54,13 @@ type Config struct {
 	// They return zero if there is none, and may be nil.
 	SilentNode   func(present map[peer.NodeID]uint64) time.Time
 	SilentWorker func(history.Slot) time.Time
+	// HasWitnesses reports whether other nodes know the slow attempts of such workers in a task hub. Witnessed returns
+	// the matching ones that this node knows. Both may be nil, and must not block.
+	HasWitnesses func(history.TaskHub) bool
+	Witnessed    func(match func(leader.AttemptID) bool) []local.Witnessed
 	// AtLevel reports whether all nodes know a format level. Nil: they do.
 	AtLevel func(level int) bool
-	// EarlierHubs had Go workers before this process began. If all nodes have died, none knows what they still run.
+	// EarlierHubs had workers before this process began. It does not know which of them the last one had lost.
 	EarlierHubs map[history.TaskHub]bool
 	// Gateway has the Go workers of this node, and GoWorkers returns those of the cluster; see
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.

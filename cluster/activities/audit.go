@@ -7,6 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -32,6 +33,9 @@ type surveyAnswer struct {
 	// InGo are those that Go workers run. Gone are the Go workers that have left any node lately.
 	InGo []leader.AttemptID `msgpack:",omitempty"`
 	Gone []goneWorker       `msgpack:",omitempty"`
+	// Witnessed are attempts on other nodes. Process is that of the node which answers.
+	Witnessed []local.Witnessed `msgpack:",omitempty"`
+	Process   uint64            `msgpack:",omitempty"`
 }
 
 // Audit asks a node which attempts it still has; the others are lost. It is for a node whose
@@ -115,7 +119,7 @@ func (d *Dispatcher) askMissing(node peer.NodeID, ids []leader.AttemptID) (gone 
 // surveyNode asks one node until it answers, is gone, or ctx is done.
 func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition uint32, epoch uint64) surveyAnswer {
 	if node == d.cfg.Self {
-		return d.runner.answerSurvey(d.runner.survey(d.cfg.Self, partition, epoch))
+		return d.runner.answerSurvey(d.cfg.Self, partition, epoch)
 	}
 	body, err := msgpack.Marshal(surveyRequest{partition, epoch})
 	if err != nil {
@@ -144,7 +148,7 @@ func (w *Runner) handleSurvey(_ context.Context, from peer.NodeID, body []byte) 
 	if err := msgpack.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode survey: %w", err)
 	}
-	return msgpack.Marshal(w.answerSurvey(w.survey(from, req.Partition, req.Epoch)))
+	return msgpack.Marshal(w.answerSurvey(from, req.Partition, req.Epoch))
 }
 
 func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -41,7 +42,7 @@ type Dispatcher struct {
 
 // dispatched is an attempt that was given to a node.
 type dispatched struct {
-	to peer.NodeID
+	to peer.NodeID // empty during a search
 	// taken is true after the node has said that it runs the attempt.
 	taken bool
 	// ended is true after the result has arrived: the attempt needs no room any more. It stays
@@ -60,7 +61,7 @@ type dispatched struct {
 	roomNews uint64
 	// goWork is set if this dispatcher has given it to Go workers.
 	goWork goWork
-	// claimable is true if a Go worker has it. Then to is empty during a search.
+	// claimable is true if a Go worker has it.
 	claimable bool
 }
 
@@ -261,7 +262,7 @@ func (d *Dispatcher) cancel(c cancellation) (queued bool) {
 	case queued:
 	case claimable:
 		d.stopOnWorkers(to, c)
-	default:
+	case to != "": // otherwise the worker hears of it at its next heartbeat
 		d.stop(to, c)
 	}
 	return queued
@@ -282,18 +283,20 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 	defer cancel()
 	var mu sync.Mutex
 	var all []leader.AttemptID
+	var witnessed []local.Witnessed
+	var answered []uint64
 	var wg sync.WaitGroup
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
 			found := d.surveyNode(ctx, node, partition, epoch)
 			d.adoptSurveyed(node, found)
 			mu.Lock()
-			all = append(all, found.Attempts...)
+			all, witnessed, answered = append(all, found.Attempts...), append(witnessed, found.Witnessed...), append(answered, found.Process)
 			mu.Unlock()
 		})
 	}
 	wg.Wait()
-	return all
+	return append(all, d.adoptWitnessed(witnessed, answered)...)
 }
 
 // adopt notes attempts that a node runs for an earlier leader, unless they are known.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -28,17 +29,19 @@ const (
 	searchPause   = 200 * time.Millisecond
 )
 
-// claimsRequest asks a node for the attempts of its Go workers.
+// claimsRequest asks a node for the attempts of its workers.
 type claimsRequest struct {
 	// Epochs are those of the leaders that ask, by partition.
 	Epochs map[uint32]uint64
-	// Attempts are the ones in question. None: all that earlier leaders of these partitions have begun.
+	// Attempts are the ones in question. None: all that earlier leaders of these partitions have begun on Go workers.
 	Attempts []leader.AttemptID
 }
 
 type claimsAnswer struct {
 	Process  uint64
 	Attempts []leader.AttemptID
+	// Witnessed are those of the attempts in question of which the node is a witness.
+	Witnessed []local.Witnessed `msgpack:",omitempty"`
 }
 
 // searches are the attempts for which the dispatcher searches. Its mu guards them.
@@ -49,31 +52,39 @@ type searches struct {
 }
 
 type search struct {
-	until time.Time
+	until time.Time // for an attempt that is not claimable, zero until a witness has answered
 	// Either the node was lost, or it has sent a result that says that the worker is gone.
 	node   peer.NodeID
 	result *leader.ActivityResult
 }
 
-// lose takes an attempt away from its node, and reports whether it is lost. If a worker may claim it, a search
-// begins instead. Call with mu held.
+// lose takes an attempt away from its node, and reports whether it is lost. If its worker may yet bring the result,
+// a search begins instead. Call with mu held.
 func (d *Dispatcher) lose(id leader.AttemptID, result *leader.ActivityResult) (lost bool) {
-	a, s := d.attempts[id], &d.searches
-	if !a.claimable {
+	a := d.attempts[id]
+	s := &search{node: a.to, result: result}
+	if a.claimable {
+		s.until = time.Now().Add(workerwire.ClaimGrace)
+	} else if !d.mayHaveWitnesses(a) {
 		d.drop(id)
 		return true
 	}
-	node := a.to
-	if earlier := s.all[id]; earlier != nil {
-		node = earlier.node
+	if earlier := d.searches.all[id]; earlier != nil {
+		s.node = earlier.node
 	}
-	s.all[id] = &search{time.Now().Add(workerwire.ClaimGrace), node, result}
-	d.move(a, "")
+	d.beginSearch(id, s)
+	return false
+}
+
+// beginSearch takes the place of an earlier search for the attempt. Call with mu held.
+func (d *Dispatcher) beginSearch(id leader.AttemptID, one *search) {
+	s := &d.searches
+	s.all[id] = one
+	d.move(d.attempts[id], "")
 	if chans.Signal(s.wake); !s.running {
 		s.running = true
 		d.cfg.Tasks.Go(d.keepSearching)
 	}
-	return false
 }
 
 // move notes that another node has an attempt; "": none is known. Call with mu held.
@@ -127,19 +138,20 @@ func (d *Dispatcher) searchOnce(round map[leader.AttemptID]*search) {
 			req.Epochs[id.Partition] = epoch
 		}
 	}
-	found, missing := d.askForClaims(d.cfg.Ctx, req)
+	found, witnessed, missing := d.askForClaims(d.cfg.Ctx, req)
 	moved, lost := make(map[peer.NodeID][]leader.AttemptID), make(map[peer.NodeID][]leader.AttemptID)
 	var results []leader.ActivityResult
 	d.mu.Lock()
 	for id, s := range round {
 		node, claimed := found[id]
+		s.prolong(witnessed[id])
 		switch a := d.attempts[id]; {
 		case a == nil || d.searches.all[id] != s:
 			continue
 		case claimed:
 			d.move(a, node)
 			moved[node] = append(moved[node], id)
-		case slices.Contains(missing, id.Hub) && time.Now().Before(s.until):
+		case (!a.claimable || slices.Contains(missing, id.Hub)) && time.Now().Before(s.until):
 			continue
 		case s.result != nil:
 			d.drop(id)
@@ -172,13 +184,16 @@ func (d *Dispatcher) tellUnclaimed(r leader.ActivityResult) {
 	}
 }
 
-// askForClaims asks all nodes. It returns the node of each attempt, and the task hubs in which workers are missing.
-func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (found map[leader.AttemptID]peer.NodeID, missing []history.TaskHub) {
+// askForClaims asks all nodes. It returns the node of each attempt, what witnesses say, and the task hubs in which
+// Go workers are missing.
+func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (
+	found map[leader.AttemptID]peer.NodeID, witnessed map[leader.AttemptID][]local.Witnessed, missing []history.TaskHub) {
 	workers := d.Sightings() // first, so that the answers have the claims of all of them
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	var mu sync.Mutex // guards found and answered
+	var mu sync.Mutex // guards found, witnessed and answered
+	witnessed = make(map[leader.AttemptID][]local.Witnessed)
 	found, answered := make(map[leader.AttemptID]peer.NodeID), make(map[peer.NodeID]uint64)
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
@@ -194,10 +209,13 @@ func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (found
 			for _, id := range answer.Attempts {
 				found[id] = node
 			}
+			for _, w := range answer.Witnessed {
+				witnessed[w.Attempt] = append(witnessed[w.Attempt], w)
+			}
 		})
 	}
 	wg.Wait()
-	return found, missingIn(workers, answered)
+	return found, witnessed, missingIn(workers, answered)
 }
 
 // recheck asks nodes once more for attempts that the dispatcher has just noted there. A node may have ended, or
@@ -241,9 +259,11 @@ func (d *Dispatcher) adoptSurveyed(node peer.NodeID, answer surveyAnswer) {
 	d.whereabouts.learn(answer.Gone)
 }
 
-// answerSurvey completes the answer to a survey.
-func (w *Runner) answerSurvey(ids []leader.AttemptID, ok bool) surveyAnswer {
-	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.whereabouts.gone()}
+// answerSurvey returns the answer to a survey.
+func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) surveyAnswer {
+	witnessed := w.cfg.witnessed(func(id leader.AttemptID) bool { return id.Partition == partition && id.Fence.Epoch < epoch })
+	ids, ok := w.survey(from, partition, epoch)
+	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.whereabouts.gone(), Witnessed: witnessed, Process: w.cfg.Process}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {
@@ -261,7 +281,7 @@ func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uin
 		report(nil, nil)
 	}
 	for until := time.Now().Add(workerwire.ClaimGrace); len(awaited) > 0; {
-		found, missing := d.askForClaims(ctx, claimsRequest{Epochs: map[uint32]uint64{partition: epoch}})
+		found, _, missing := d.askForClaims(ctx, claimsRequest{Epochs: map[uint32]uint64{partition: epoch}})
 		if ctx.Err() != nil {
 			return
 		}
@@ -284,19 +304,23 @@ func (w *Runner) handleClaims(_ context.Context, from peer.NodeID, body []byte) 
 
 // claims answers a leader's node.
 func (w *Runner) claims(from peer.NodeID, req claimsRequest) claimsAnswer {
-	answer := claimsAnswer{Process: w.cfg.Process}
+	asked := make(map[leader.AttemptID]bool)
+	for _, id := range req.Attempts {
+		asked[id] = true
+	}
+	answer := claimsAnswer{Process: w.cfg.Process, Witnessed: w.cfg.witnessed(func(id leader.AttemptID) bool { return asked[id] })}
 	w.mu.Lock()
 	for partition, epoch := range req.Epochs {
 		w.see(partition, epoch, from)
 	}
 	for _, id := range req.Attempts {
-		if w.attempts[id].isOnGoWorker() {
+		if w.attempts[id].isOnWorker() {
 			answer.Attempts = append(answer.Attempts, id)
 		}
 	}
 	if len(req.Attempts) == 0 {
 		for id, a := range w.attempts {
-			if id.Fence.Epoch < req.Epochs[id.Partition] && a.isOnGoWorker() {
+			if id.Fence.Epoch < req.Epochs[id.Partition] && a.task.ForGoWorker && a.isOnWorker() {
 				answer.Attempts = append(answer.Attempts, id)
 			}
 		}
@@ -308,8 +332,8 @@ func (w *Runner) claims(from peer.NodeID, req claimsRequest) claimsAnswer {
 	return answer
 }
 
-// isOnGoWorker reports whether an attempt runs on a Go worker of this node, or has its result from there. a may be
+// isOnWorker reports whether an attempt runs on a worker of this node, or has its result from there. a may be
 // nil. Call with the runner's mu held.
-func (a *attempt) isOnGoWorker() bool {
-	return a != nil && a.task.ForGoWorker && (a.result == nil || !a.result.Unclaimed)
+func (a *attempt) isOnWorker() bool {
+	return a != nil && a.task.ForWorker && (a.result == nil || !a.result.Unclaimed)
 }

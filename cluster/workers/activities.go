@@ -134,10 +134,8 @@ func uniqueTaskID(execution history.ExecutionID, id int32) int32 {
 func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leader.ActivityResult {
 	result := leader.ActivityResult{OnWorker: true, Ran: ran}
 	switch m, _ := r.answer.(*durabletask.ActivityResponse); {
-	case m.GetFailureDetails() != nil:
-		result.Failure = tasktags.Marked(failureOf(m.GetFailureDetails())).Bounded()
 	case m != nil:
-		result.Result = wire.Payload(m.GetResult())
+		result.Result, result.Failure = outcomeIn(m)
 	case r.Refusal != "":
 		result.Lost = true
 	case r.failure != nil:
@@ -147,6 +145,13 @@ func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leade
 			Message: fmt.Sprintf("attempt %d of activity %q was canceled", task.Number, task.Name)}
 	}
 	return result
+}
+
+func outcomeIn(m *durabletask.ActivityResponse) (history.Payload, *history.Failure) {
+	if f := m.GetFailureDetails(); f != nil {
+		return nil, tasktags.Marked(failureOf(f)).Bounded()
+	}
+	return wire.Payload(m.GetResult()), nil
 }
 
 func (p *Pool) activityEnded(l *link, work history.Work, lost bool) {

@@ -47,7 +47,8 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	if found, err := p.take(a, bearer); found {
 		return err
 	}
-	nodes, hasWitnesses := p.nodesFor(a), a.Kind == history.EntityWork && a.Token != ""
+	nodes := p.nodesFor(a)
+	hasWitnesses := a.Token != "" && (a.Kind == history.EntityWork || a.Kind == history.ActivityWork && p.HasWitnesses(a.From.Hub))
 	if len(nodes) == 0 && !hasWitnesses {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	if !hasWitnesses || !p.tellWitnesses(ctx, f, nodes) {
 		return unreached
 	}
-	if !p.passOnLater(f) {
+	if !p.passOnLater(f) && a.Kind == history.EntityWork { // the result of an activity reaches its leader without that
 		return fmt.Errorf("%w: too many answers wait to be passed on", rpc.ErrUnavailable)
 	}
 	return nil
@@ -147,6 +148,9 @@ func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, e
 		if f.Answer.Message, err = decodeAnswer(f.Answer.Kind, f.Encoded); err != nil {
 			return false, err
 		}
+	}
+	if f.Answer.Kind == history.ActivityWork && f.Answer.Token != "" && p.leavesToWitnesses(f.Answer.From.Hub) {
+		return false, nil
 	}
 	found, err = p.take(f.Answer, f.Bearer)
 	return found || p.takeAsWitness(f.Answer), err

@@ -29,6 +29,7 @@ type Directory struct {
 	choices uint64
 
 	witnessed map[string]*witnessed // by token
+	attempts  map[history.AttemptToken]*witnessedAttempt
 }
 
 // roster lists the workers of one process of a node. Each node tells all others its own.
@@ -46,6 +47,8 @@ type roster struct {
 	Finishing []finishingWorker `msgpack:",omitempty"`
 	// WithSides are the task hubs whose Go workers have side connections to the node.
 	WithSides []history.TaskHub `msgpack:",omitempty"`
+	// SlowAttempts are those of task hubs with edition 2, which needs [history.EditionLevel].
+	SlowAttempts []slowAttempt `msgpack:",omitempty"`
 }
 
 // finishingWorker gets no new items, because its token has expired; see [link.finishing].
@@ -67,7 +70,8 @@ const tellPause = 200 * time.Millisecond
 func newDirectory(cfg *Config) *Directory {
 	return &Directory{
 		cfg: cfg, rosters: make(map[peer.NodeID]roster), witnessed: make(map[string]*witnessed),
-		untold: make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
+		attempts: make(map[history.AttemptToken]*witnessedAttempt),
+		untold:   make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
 	}
 }
 
@@ -251,6 +255,7 @@ func (d *Directory) learn(r roster) {
 	if old := d.rosters[r.Node]; old.Process != r.Process || old.Version < r.Version {
 		if d.rosters[r.Node] = r; r.Node != d.cfg.Self {
 			d.witness(r)
+			d.witnessAttempts(r)
 		}
 	}
 	d.mu.Unlock()
@@ -264,6 +269,7 @@ func (d *Directory) refresh() {
 	d.mu.Lock()
 	alive, changed := d.cfg.Processes(), false
 	d.limitWitnessed(alive)
+	d.limitAttempts(alive)
 	old := make(map[string]*candidate)
 	for _, candidates := range d.byHub {
 		for _, c := range candidates {

@@ -13,7 +13,8 @@
 // An episode or a run of operations is one call from the leader's node to the worker's node. If anything fails,
 // or the worker is late, the executor asks the next worker. Operations may have effects, so only one worker has them
 // at a time, also when the leader changes (holders.go). Activities take the way of all activities (package
-// activities) and end in [Pool.TakeActivity], so they survive a change of leader.
+// activities) and end in [Pool.TakeActivity], so they survive a change of leader. Slow operations and activities also
+// survive the node of their worker (witness.go).
 //
 // Nothing here is stored. A work item that is lost is made again from the state of its partition.
 package workers

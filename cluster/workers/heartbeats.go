@@ -3,11 +3,13 @@ package workers
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -53,6 +55,9 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 		return limit
 	}
 	nodes := p.directory.otherNodes(t.Hub)
+	if p.HasWitnesses(t.Hub) { // this node is none if it has restarted
+		nodes = slices.DeleteFunc(slices.Collect(maps.Keys(p.cfg.Processes())), func(node peer.NodeID) bool { return node == p.cfg.Self })
+	}
 	limits := make(chan time.Duration, len(nodes))
 	for _, node := range nodes {
 		go func() {
@@ -73,6 +78,7 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 
 // renew notes a heartbeat of an attempt, and returns how long it may now be silent; 0 if no worker of this node has it.
 func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, error) {
+	p.directory.noteBeat(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	leases := func(id int32) []*lease { return p.byKey[itemKey{t.Hub, history.ActivityWork, t.Instance, id}] }

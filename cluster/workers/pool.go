@@ -34,8 +34,9 @@ type Pool struct {
 	draining     bool // workers get no more activities
 	closing      bool // nor operations
 	answers      keptAnswers
-	chunkBytes   int       // of all links
-	slowRuns     []slowRun // replaced, never changed
+	chunkBytes   int           // of all links
+	slowRuns     []slowRun     // replaced, never changed
+	slowAttempts []slowAttempt // likewise
 	watchesRuns  bool
 	sentAway     []history.TaskHub          // whose workers this node has sent away since it was drained
 	starvedWork  []history.Work             // activities that have found no room
@@ -176,7 +177,7 @@ func (p *Pool) publish() {
 	p.mu.Lock()
 	p.version++
 	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, OfDisconnected: make(map[history.TaskHub]int)}
-	r.SentAway, r.SlowRuns = slices.Clone(p.sentAway), p.slowRuns
+	r.SentAway, r.SlowRuns, r.SlowAttempts = slices.Clone(p.sentAway), p.slowRuns, p.slowAttempts
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)

@@ -19,9 +19,9 @@ import (
 
 // A worker also goes on with its operations when its own node is gone. So the roster of a node lists the slow ones.
 // Each other node is a witness: it tells leaders that the entity is held, and takes the answer. Quick operations are
-// not listed, or a crash would stop their entities for the whole time limit.
+// not listed, or a crash would stop their entities for the whole time limit. witnessattempts.go has the same for activities.
 
-// maxSlowRuns bounds the list in a roster.
+// maxSlowRuns bounds each of the two lists in a roster.
 const maxSlowRuns = 4096
 
 // slowRun is a run of operations that a worker has had for [slowOperations].
@@ -42,7 +42,8 @@ type witnessed struct {
 	until   time.Time
 }
 
-// watchRuns has the slow runs published for as long as workers hold entities. Call with mu held.
+// watchRuns has the slow runs and attempts published for as long as workers have any that may become slow.
+// Call with mu held.
 func (p *Pool) watchRuns() {
 	if p.watchesRuns {
 		return
@@ -55,7 +56,7 @@ func (p *Pool) watchRuns() {
 	})
 }
 
-// listSlowRuns reports whether the list has changed.
+// listSlowRuns reports whether the list of runs or that of attempts has changed.
 func (p *Pool) listSlowRuns() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,14 +64,16 @@ func (p *Pool) listSlowRuns() bool {
 	if p.slowRuns, p.watchesRuns = nil, false; len(all) > 0 {
 		p.watchRuns()
 	}
-	slices.SortFunc(all, func(a, b *lease) int { return cmp.Or(a.began.Compare(b.began), cmp.Compare(a.token, b.token)) })
+	slices.SortFunc(all, byAge)
 	for _, le := range all {
 		if le.sent && (le.link.disconnected.IsZero() || le.link.finishing()) && time.Since(le.began) >= slowOperations && len(p.slowRuns) < maxSlowRuns {
 			p.slowRuns = append(p.slowRuns, slowRun{le.token, entityOf(le.item), le.Partition, le.Operations, le.Digest, le.patience - time.Since(le.since)})
 		}
 	}
-	return !slices.EqualFunc(before, p.slowRuns, func(a, b slowRun) bool { return a.Token == b.Token })
+	return p.listSlowAttempts() || !slices.EqualFunc(before, p.slowRuns, func(a, b slowRun) bool { return a.Token == b.Token })
 }
+
+func byAge(a, b *lease) int { return cmp.Or(a.began.Compare(b.began), cmp.Compare(a.token, b.token)) }
 
 // witness notes the slow runs in the roster of another node. Those of its earlier processes stay. Call with mu held.
 func (d *Directory) witness(r roster) {
@@ -115,8 +118,11 @@ func (d *Directory) HeldBeyondNode(hub history.TaskHub, id history.InstanceID) (
 	return node, until
 }
 
-// takeAsWitness ends the slow run that an answer is for, if this node knows it.
+// takeAsWitness ends the slow run or attempt that an answer is for, if this node knows it.
 func (p *Pool) takeAsWitness(a Answer) bool {
+	if a.Kind == history.ActivityWork {
+		return p.takeResultAsWitness(a)
+	}
 	p.mu.Lock() // a leader must find either the run or its answer
 	defer p.mu.Unlock()
 	d := p.directory

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Config is what this package needs of its node. Any goroutine may call the functions; they must not block.
@@ -56,6 +57,9 @@ type Config struct {
 	Retry func()
 	// Room is called when a worker on this node may have room, after [Pool.TakeActivity] has found none.
 	Room func()
+	// TakeResult gets the result of an attempt of another node, and reports whether it will reach its leader. It is
+	// needed if Hub returns edition 2.
+	TakeResult func(leader.ActivityResult) bool
 	// Guard holds episodes and operations that end one worker after the other. It may be nil.
 	Guard *crashes.Guard
 	RPC   *rpc.Endpoint

@@ -1,7 +1,10 @@
 package local
 
 import (
+	"time"
+
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -25,4 +28,15 @@ func (s *Sighting) OnEveryNode(holds func(node peer.NodeID, process uint64) bool
 		}
 	}
 	return holds(s.Node, s.NodeProcess)
+}
+
+// Witnessed says that a worker of the Durable Task protocol has got an attempt from the process of another node.
+type Witnessed struct {
+	Attempt     contract.AttemptID
+	Node        peer.NodeID
+	NodeProcess uint64
+	// Left is how long a leader that does not reach that node should wait for the result.
+	Left time.Duration
+	// Beats is set if the attempt sends heartbeats.
+	Beats bool
 }

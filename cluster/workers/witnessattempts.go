@@ -1,0 +1,178 @@
+package workers
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// In edition 2, slow attempts of activities have witnesses, too. If the node of an attempt is gone, its worker gets the
+// grace of one that has disconnected, and each heartbeat renews that. A leader finds the attempt in its search (package
+// activities), and a witness brings it the result.
+
+// slowAttempt is an attempt that a worker has had for [slowOperations].
+type slowAttempt struct {
+	Token   string
+	Attempt leader.AttemptID
+	Ran     time.Duration
+	Left    time.Duration // of its timeout; 0: none runs
+	Grace   time.Duration
+}
+
+// witnessedAttempt is a slow attempt on another node.
+type witnessedAttempt struct {
+	slowAttempt
+	node    peer.NodeID
+	process uint64
+	listed  time.Time
+	gone    time.Time // since when its node is; zero: it is alive
+	beat    time.Time // its last heartbeat
+}
+
+// HasWitnesses reports whether the slow attempts of a task hub outlive their node.
+func (p *Pool) HasWitnesses(hub history.TaskHub) bool {
+	return !p.cfg.Dev && p.cfg.settingsOf(hub).Edition >= 2
+}
+
+// leavesToWitnesses reports whether this node stops, and has waited for its activities. It may not get another
+// result recorded.
+func (p *Pool) leavesToWitnesses(hub history.TaskHub) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closing && p.HasWitnesses(hub)
+}
+
+// listSlowAttempts reports whether the list has changed. Call with mu held.
+func (p *Pool) listSlowAttempts() bool {
+	var slow []*lease
+	for _, l := range p.allLinks() {
+		if !p.HasWitnesses(l.Hub) {
+			continue
+		}
+		for le := range l.activitiesInOrder {
+			if !le.wanted() {
+				continue
+			}
+			if p.watchRuns(); le.sent && time.Since(le.began) >= slowOperations {
+				slow = append(slow, le)
+			}
+		}
+	}
+	slices.SortFunc(slow, byAge)
+	before := p.slowAttempts
+	p.slowAttempts = nil
+	for _, le := range slow[:min(len(slow), maxSlowRuns)] {
+		a := slowAttempt{Token: le.token, Attempt: le.activity.Attempt, Ran: time.Since(le.began), Grace: p.cfg.graceIn(le.Work.Hub)}
+		if le.withdrawal != nil {
+			a.Left = max(time.Until(le.deadline), 1)
+		}
+		if le.heartbeat != nil {
+			a.Grace = min(a.Grace, max(le.heartbeatTimeout, beatGrace))
+		}
+		p.slowAttempts = append(p.slowAttempts, a)
+	}
+	return !slices.EqualFunc(before, p.slowAttempts, func(a, b slowAttempt) bool {
+		return a.Token == b.Token && a.Grace == b.Grace && (a.Left == 0) == (b.Left == 0)
+	})
+}
+
+func tokenOf(id leader.AttemptID) history.AttemptToken {
+	return history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence}
+}
+
+// witnessAttempts is [Directory.witness] for attempts. Call with mu held.
+func (d *Directory) witnessAttempts(r roster) {
+	maps.DeleteFunc(d.attempts, func(_ history.AttemptToken, w *witnessedAttempt) bool { return w.process == r.Process })
+	for _, a := range r.SlowAttempts {
+		d.attempts[tokenOf(a.Attempt)] = &witnessedAttempt{slowAttempt: a, node: r.Node, process: r.Process, listed: time.Now()}
+	}
+}
+
+// limitAttempts begins the grace of the attempts whose node is gone, and forgets old ones. Call with mu held.
+func (d *Directory) limitAttempts(alive map[peer.NodeID]uint64) {
+	for t, w := range d.attempts {
+		if alive[w.node] == w.process {
+			w.gone = time.Time{}
+		} else if w.gone.IsZero() {
+			w.gone = time.Now()
+		} else if w.left() <= 0 {
+			delete(d.attempts, t)
+		}
+	}
+}
+
+// left returns for how long a leader should wait for an attempt whose node it does not reach. At its timeout the
+// attempt is lost, and does not fail: its worker may have died with the node, or may not be able to answer.
+func (w *witnessedAttempt) left() time.Duration {
+	left := w.Grace
+	if !w.gone.IsZero() {
+		left -= min(time.Since(w.gone), time.Since(w.beat))
+	}
+	if w.Left > 0 {
+		left = min(left, w.Left-time.Since(w.listed))
+	}
+	return left
+}
+
+// Witnessed returns the matching attempts on other nodes for which a leader should wait.
+func (d *Directory) Witnessed(match func(leader.AttemptID) bool) (all []local.Witnessed) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.attempts {
+		if left := w.left(); left > 0 && match(w.Attempt) {
+			all = append(all, local.Witnessed{Attempt: w.Attempt, Node: w.node, NodeProcess: w.process, Left: left, Beats: time.Since(w.beat) < w.Grace})
+		}
+	}
+	return all
+}
+
+// noteBeat notes a heartbeat, if this node is a witness of the attempt.
+func (d *Directory) noteBeat(t history.AttemptToken) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if w := d.attempts[t]; w != nil {
+		w.beat = time.Now()
+	}
+}
+
+// attemptOf returns the witnessed attempt that an answer is for, or nil.
+func (d *Directory) attemptOf(a Answer) *witnessedAttempt {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.attempts {
+		if w.Token == a.Token && w.Attempt.Hub == a.From.Hub {
+			return w
+		}
+	}
+	return nil
+}
+
+// takeResultAsWitness is [Pool.takeAsWitness] for an activity.
+func (p *Pool) takeResultAsWitness(a Answer) bool {
+	d := p.directory
+	w := d.attemptOf(a)
+	if w == nil {
+		return false
+	}
+	m, answers := a.Message.(*durabletask.ActivityResponse)
+	result := leader.ActivityResult{Attempt: w.Attempt, Node: string(w.node), OnWorker: true, Lost: !answers, Ran: w.Ran + time.Since(w.listed)}
+	if answers {
+		if id := history.InstanceID(m.GetInstanceId()); id != "" && id != w.Attempt.Instance {
+			return false
+		}
+		result.Result, result.Failure = outcomeIn(m)
+	}
+	if !p.cfg.TakeResult(result) {
+		return false
+	}
+	d.mu.Lock() // only now: a leader must find either the attempt or its result
+	defer d.mu.Unlock()
+	delete(d.attempts, tokenOf(w.Attempt))
+	return true
+}
