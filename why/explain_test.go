@@ -154,7 +154,7 @@ func TestTimerOnAWorker(t *testing.T) {
 	facts := waits("timer")
 	facts.Causes[0].OnWorker = true
 	a, err := Explain("default", "a", world{"a": facts}.look)
-	if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, "continues by itself") || !strings.Contains(got, "reprise raise a EVENT") {
+	if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, "the code may no longer wait for it") || !strings.Contains(got, "reprise raise a EVENT") {
 		t.Errorf("%s, %v", got, err)
 	}
 }

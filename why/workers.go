@@ -114,6 +114,10 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	case c.Kind == history.WaitsForEvent:
 		return a.findAndRaise(f)
 	case c.Kind == history.WaitsForTimer && c.Task != nil: // it may be the time limit of an event
+		if c.State == "" {
+			fires := fmt.Sprintf("Timer %d fires at %s; the code may no longer wait for it", *c.Task, moment(c.Until))
+			return append([]Advice{{Text: fires}}, a.findAndRaise(f)...)
+		}
 		return append(a.on(c), a.findAndRaise(f)...)
 	case c.MayLetFail():
 		return []Advice{a.seeWorkers("Start a worker with the release that started it; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
