@@ -96,7 +96,7 @@ func (x *execution) limitCleanup(episode *history.Episode, now time.Time) error 
 	return x.arm(episode, &history.TimerCreated{FireAt: now.Add(reprise.FinishLimit)}, history.Note{Timer: history.CleanupLimitTimer}.Extra())
 }
 
-// cancelUnwanted asks the calls to end that the code has named. Those of this turn must have been added.
+// cancelUnwanted asks the calls to end that the code has named, and removes such timers. Those of this turn must have been added.
 func (x *execution) cancelUnwanted(episode *history.Episode) error {
 	actions, before := x.cleanup.unwanted, len(episode.Decided)
 	if x.cleanup.unwanted = nil; len(actions) == 0 {
@@ -106,6 +106,11 @@ func (x *execution) cancelUnwanted(episode *history.Episode) error {
 	for _, id := range slices.Sorted(maps.Keys(x.steps.Open)) {
 		if _, named := slices.BinarySearch(actions, x.sdk.ActionID(id)); named {
 			x.askToEnd(episode, x.steps.Open[id], "its saga undoes it")
+		}
+	}
+	for _, action := range slices.Compact(actions) {
+		if id, open := x.timers[action]; open {
+			x.insert(episode, &history.TimerCanceled{TimerID: id}, nil)
 		}
 	}
 	return x.addAll(episode.Decided[before:])

@@ -37,6 +37,7 @@ type statusWrapper struct {
 	Repaired *[2]uint32      `json:"reprise.repaired"` // the first and the last fault
 	Sagas    map[string]bool `json:"sagas"`            // see [tasktags.Steps]
 	Cancel   []int32         `json:"cancel"`           // IDs of actions
+	Unread   []int           `json:"unread"`           // see [raisedEvents]
 	Status   json.RawMessage `json:"status"`           // of the user
 }
 
@@ -95,7 +96,7 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	if len(x.held) > 0 {
 		x.postponeUndos(&episode, req.Arrived[0].Time)
 	}
-	x.cleanup.unwanted = wrapper.Cancel
+	x.cleanup.unwanted, x.events.unread = wrapper.Cancel, wrapper.Unread
 	x.keepChildIDs(episode.Decided)
 	begins := func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionStarted }
 	switch {
@@ -143,6 +144,9 @@ func (x *execution) tell(name string, data any, at time.Time) error {
 // addAll appends events as the edition of the execution shows them. It must get all that arrived in a turn at once.
 func (x *execution) addAll(events []history.Event) (err error) {
 	for i, e := range events {
+		if err := x.events.follow(e); err != nil {
+			return err
+		}
 		if raised, ok := e.Body.(*history.EventRaised); ok && x.steps != nil && isReservedEvent(raised) {
 			continue
 		}

@@ -160,6 +160,9 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 		}
 	}
 	e.passUnknownOn(x, episode)
+	if end := episode.Completion(); x.steps != nil || !byCode && req.FormatLevel >= history.EditionLevel {
+		x.events.report(&episode, byCode && (end == nil || end.Failure == nil || !end.Failure.IsSDKMismatch()))
+	}
 	if episode.Completion() != nil || episode.Empty(req.Arrived) {
 		return episode, nil
 	}

@@ -33,6 +33,8 @@ type execution struct {
 	children     map[int32]bool               // the decisions whose children have not ended
 	keptChildren []history.KeptChild          // of the last rewind, as long as the code has not started them again
 	fingerprints map[history.InstanceID]int64 // of these children; the history may lack them
+	timers       map[int32]int32              // the decisions of the code's open timers, by action
+	events       raisedEvents
 	canceled     *history.ExecutionCancelRequested
 	deadline     deadline
 	unreadable   *history.Failure // why no worker can read the history
@@ -73,7 +75,7 @@ type section struct {
 
 func newExecution(key leader.ExecutionKey, episodes int64) *execution {
 	return &execution{
-		key: key, episodes: episodes, sdk: wire.SDKHistory{Instance: key.Instance}, children: make(map[int32]bool),
+		key: key, episodes: episodes, sdk: wire.SDKHistory{Instance: key.Instance}, children: make(map[int32]bool), timers: make(map[int32]int32),
 		position: position{Instance: key.Instance, Execution: key.Execution, LastID: history.NoID, LastAction: history.NoID},
 	}
 }
@@ -139,10 +141,15 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		if e.TimerName() == history.CleanupLimitTimer {
 			x.cleanup.limit = deadline{b.FireAt, serverTimer{id: e.ID, armed: true}}
 			x.cleanup.limits++
-		} else if !x.sdk.IsAction(e.ID) && b.Step == nil {
+		} else if x.sdk.IsAction(e.ID) {
+			x.timers[x.sdk.ActionID(e.ID)] = e.ID
+		} else if b.Step == nil {
 			x.deadline.serverTimer = serverTimer{id: e.ID, armed: true}
 		}
+	case *history.TimerCanceled:
+		delete(x.timers, x.sdk.ActionID(b.TimerID))
 	case *history.TimerFired:
+		delete(x.timers, x.sdk.ActionID(b.TimerID))
 		x.deadline.follow(b)
 		x.cleanup.limit.follow(b)
 	case *history.ExecutionCancelRequested:
@@ -159,7 +166,7 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		delete(x.unknown, x.sdk.ActionID(b.TaskID))
 	case *history.TaskFailed:
 		x.activities--
-		x.showOutcome(b.TaskID, b.Failure, m.GetTaskFailed().GetFailureDetails())
+		x.showOutcome(b.TaskID, false, b.Failure, m.GetTaskFailed().GetFailureDetails())
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.SubOrchestrationInstanceCreated:
 		x.children[e.ID] = true
@@ -168,7 +175,7 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		delete(x.unknown, x.sdk.ActionID(b.TaskID))
 		delete(x.children, b.TaskID)
 	case *history.SubOrchestrationInstanceFailed:
-		x.showOutcome(b.TaskID, b.Failure, m.GetSubOrchestrationInstanceFailed().GetFailureDetails())
+		x.showOutcome(b.TaskID, true, b.Failure, m.GetSubOrchestrationInstanceFailed().GetFailureDetails())
 		delete(x.children, b.TaskID)
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.EntityLockRequested:

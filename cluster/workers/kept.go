@@ -26,7 +26,7 @@ func newKeptExecutions() *keptExecutions {
 
 // bytes returns about how much memory an execution takes.
 func (x *execution) bytes() int {
-	return 1024 + cap(x.past) + 16*(len(x.children)+len(x.unknown)) + x.calls.Bytes() + x.steps.Bytes() + x.heldBytes()
+	return 1024 + cap(x.past) + 16*(len(x.children)+len(x.unknown)+len(x.timers)) + 128*len(x.events.all) + x.calls.Bytes() + x.steps.Bytes() + x.heldBytes()
 }
 
 // take removes an execution and returns it; nil if it is not there.

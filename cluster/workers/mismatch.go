@@ -27,8 +27,22 @@ func (s *search) mismatchIn(c *candidate, r reply) error {
 	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.parks {
 		return nil
 	}
-	message := strings.TrimSuffix(history.BriefReason(failure.Message), ".")
-	return mismatchError(fmt.Sprintf("the code of worker %s does not fit the history: %s", c.Name, message))
+	return mismatchError(fmt.Sprintf("the code of worker %s does not fit the history: %s", c.Name, briefMismatch(failure.Message)))
+}
+
+// briefMismatch shortens the message of an SDK after a sentence, or else after a word. General advice comes last in them.
+func briefMismatch(message string) string {
+	const limit = 400
+	if message = strings.ToValidUTF8(message, "\uFFFD"); len(message) <= limit {
+		return strings.TrimSuffix(message, ".")
+	}
+	if end := strings.LastIndex(message[:limit], ". "); end > 0 {
+		return message[:end]
+	}
+	if end := strings.LastIndex(message[:limit], " "); end > 0 {
+		return history.Shorten(message, end)
+	}
+	return history.Shorten(message, limit)
 }
 
 // mismatch returns the failure of code that does not fit the history; nil for any other reply.

@@ -12,10 +12,11 @@ import (
 const (
 	unknownLine  = "reprise.outcome=unknown"
 	notBegunLine = "reprise.outcome=not-begun"
+	canceledLine = "reprise.outcome=canceled"
 )
 
 // showOutcome notes the failure of a call, and adds the line to its wire form. An earlier try of the action counts, too.
-func (x *execution) showOutcome(decision int32, f *history.Failure, m *durabletask.TaskFailureDetails) {
+func (x *execution) showOutcome(decision int32, isChild bool, f *history.Failure, m *durabletask.TaskFailureDetails) {
 	action, line := x.sdk.ActionID(decision), notBegunLine
 	if f == nil {
 		return
@@ -24,6 +25,8 @@ func (x *execution) showOutcome(decision int32, f *history.Failure, m *durableta
 		m.IsNonRetriable = true
 	}
 	switch {
+	case !x.unknown[action] && isChild && tasktags.IsCleanCancel(f):
+		line = canceledLine
 	case x.unknown[action] || tasktags.IsUnknown(f):
 		if x.unknown == nil {
 			x.unknown = make(map[int32]bool)
@@ -41,7 +44,12 @@ func (x *execution) showOutcome(decision int32, f *history.Failure, m *durableta
 // passUnknownOn marks the failure of a child that has a step with an unknown outcome. SDKs drop the mark when the code
 // passes an error on, so the server cannot tell which error has ended the child. It needs edition 2, of the run or its hub.
 func (e *Executor) passUnknownOn(x *execution, episode history.Episode) {
-	if end := episode.Completion(); end != nil && end.Status == history.Failed && x.isChild && len(x.unknown)+len(episode.ToCheck) > 0 {
+	end := episode.Completion()
+	if end == nil || end.Failure == nil || !x.isChild {
+		return
+	}
+	cutOff := end.Status == history.Canceled && x.activities+len(x.children) > 0
+	if cutOff || len(x.unknown)+len(episode.ToCheck) > 0 {
 		end.Failure.MayHaveActed = end.Failure.MayHaveActed || x.steps != nil || e.cfg.settingsOf(x.key.Hub).Edition >= 2
 	}
 }

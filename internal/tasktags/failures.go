@@ -26,6 +26,23 @@ func IsCanceled(f *history.Failure) bool { return f != nil && className(f) == ca
 // IsUnknown reports whether a call that has failed with f may have had its effect.
 func IsUnknown(f *history.Failure) bool { return f.OutcomeUnclear() && !f.NotBegun() }
 
+// IsCleanCancel reports whether a child has ended as canceled, and has left no step with an unknown outcome. As in Go,
+// a saga undoes such a child, because it may have done a part of its work. But nobody needs to check it.
+func IsCleanCancel(f *history.Failure) bool {
+	if f.Type != history.FailureCanceled || f.NotBegun() {
+		return false
+	}
+	for cause := range f.All() {
+		if cause.MayHaveActed || cause.Type == history.FailureOutcomeUnknown || cause.Code == unknownCode {
+			return false
+		}
+	}
+	return true
+}
+
+// unknownCode is the code of reprise.ErrOutcomeUnknown.
+const unknownCode = "reprise.outcome_unknown"
+
 // Marked returns the failure of an attempt with the marks that its type stands for. Causes count only for an unknown
 // outcome: Python names any error that was being handled as the cause of the next one.
 func Marked(f *history.Failure) *history.Failure {

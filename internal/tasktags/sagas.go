@@ -66,8 +66,8 @@ type effect struct {
 	what, saga string
 	tries      []int32
 	hasUndo    bool
-	// unwanted is set if it has succeeded after it was asked to end.
-	succeeded, unknown, unwanted bool
+	// unwanted is set if it has succeeded after it was asked to end. For partial, see [IsCleanCancel].
+	succeeded, unknown, unwanted, partial bool
 	// undone and undoFailed say how the last call of its undo has ended.
 	undoing, undone, undoFailed bool
 	// open is set while a try runs, and outlasted if one may have run on beyond its grace.
@@ -169,6 +169,8 @@ func (s *Steps) End(c *OpenCall, failure *history.Failure) {
 		f.undoing, f.undone, f.undoFailed = false, failure == nil, failure != nil
 	case failure == nil:
 		f.open, f.succeeded, f.unwanted = false, true, c.Asked && len(s.byLabel) > 0
+	case c.Child != "" && IsCleanCancel(failure):
+		f.open, f.partial = false, true
 	default:
 		f.open, f.unknown = false, f.unknown || s.cleansUp() && IsUnknown(failure)
 	}

@@ -36,7 +36,7 @@ func (s *Steps) causeOf(f *effect, end *history.ExecutionCompleted) (_ history.C
 		return history.OutcomeUnknown, false
 	case f.undone:
 		return "", false
-	case f.undoing, (f.open || f.succeeded || f.unknown) && s.owesUndo(f, end):
+	case f.undoing, (f.open || f.succeeded || f.unknown || f.partial) && s.owesUndo(f, end):
 		return history.NotUndone, true
 	case f.open && s.cleansUp(), f.unknown && !f.succeeded:
 		return history.OutcomeUnknown, f.open

@@ -173,7 +173,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		if m.sentBy != "" && m.attempt != nil {
 			sent = append(sent, contract.SentResult{Index: len(arrived), Attempt: m.attempt.id, Process: m.sentBy})
 		}
-		if m.HasStart() && in.record.Worker == nil && ep.cfg.atLevel(history.EditionLevel) { // the engine counts it
+		if m.HasStart() && ep.cfg.atLevel(history.EditionLevel) { // the executor says if the history must keep it
 			arrived = append(arrived, m.Event)
 		} else if !m.EndsPause() {
 			arrived = append(arrived, m.Recorded())
