@@ -197,7 +197,7 @@ export class Runner {
 
 function failureOf(cause: Error): Error {
   const status = cause instanceof RequestError ? cause.status : 0;
-  if (status === 410) return new AttemptCanceled(cause.message, { cause });
+  if (status === 410) return new AttemptCanceled("the attempt was canceled, or it has timed out or was replaced", { cause });
   return status === 400 || status === 413 ? new RepriseDoNotRetry(cause.message, { cause }) : cause;
 }
 

@@ -1,10 +1,11 @@
 import { type OrchestrationContext, Task, TaskFailedError, type TaskOptions } from "@microsoft/durabletask-js";
+import { Inbox } from "./inbox.ts";
 import { keepUnknown, RunCanceled } from "./outcomes.ts";
-import type { Repairs } from "./repairs.ts";
+import { Repairs } from "./repairs.ts";
 import type { Scope } from "./scope.ts";
 import type { Steps } from "./steps.ts";
-import { catchUp, isDue, isIdle, lastAction, outcomesOf, Until, winnersOf } from "./tasks.ts";
-import { wrapStatus } from "./turn.ts";
+import { catchUp, isDue, isIdle, lastAction, onCancel, outcomesOf, Until, winnersOf } from "./tasks.ts";
+import { endQuietly, type Turn, wrapStatus } from "./turn.ts";
 
 type Code = AsyncGenerator<unknown, unknown> | Generator<unknown, unknown>;
 
@@ -19,7 +20,7 @@ export class Driver {
   readonly dropped = new Map<object, string>();
   /** The sagas whose functions run. */
   readonly scopes = new Set<Scope>();
-  /** The calls that the server shall cancel, by the IDs of their actions. */
+  /** The calls and timers that the server shall cancel, by the IDs of their actions. */
   readonly unwanted = new Map<number, Task<unknown>>();
   /** By label: false while a saga may still undo, and true in the turn of its success. The server names steps to check by it. */
   readonly sagas = new Map<string, boolean>();
@@ -30,6 +31,9 @@ export class Driver {
   tags: Record<string, string> = {};
   readonly #o: OrchestrationContext;
   readonly #repairs: Repairs;
+  /** Undefined without an edition. */
+  readonly #inbox: Inbox | undefined;
+  #wasCanceled = false;
   /** Undefined once the code has got it outside of sagas. */
   #cancellation: Task<unknown> | undefined;
   #canceledInSaga = false;
@@ -39,12 +43,13 @@ export class Driver {
   #refusals: Error[] = [];
   #labels = 0;
 
-  constructor(o: OrchestrationContext, repairs: Repairs, hasDescriptor: boolean) {
+  constructor(o: OrchestrationContext, turn: Turn, hasDescriptor: boolean) {
     this.#o = o;
-    this.#repairs = repairs;
+    this.#repairs = new Repairs(o, turn);
     this.hasDescriptor = hasDescriptor;
-    this.hasEdition = hasDescriptor && claimEdition(o, this);
+    this.hasEdition = hasDescriptor && claimEdition(o, () => this.#report());
     if (this.hasEdition) this.#cancellation = o.waitForExternalEvent("reprise.cancel");
+    this.#inbox = this.hasEdition ? new Inbox(o, turn.history) : undefined;
     this.#intercept(o);
     drivers.set(o, this);
   }
@@ -55,10 +60,16 @@ export class Driver {
   }
 
   async *run(begin: () => unknown): Steps<unknown> {
-    const begun = await begin();
-    const output = isCode(begun) ? yield* this.#drive(begun) : begun;
-    this.refuseMistakes();
-    return output;
+    try {
+      const begun = await this.#runCode(begin);
+      const output = isCode(begun) ? yield* this.#drive(begun) : begun;
+      this.refuseMistakes();
+      return output;
+    } catch (error) {
+      if (!(error instanceof RunCanceled && this.#wasCanceled)) throw error;
+      endQuietly(this.#o, error);
+      return undefined;
+    }
   }
 
   /** Returns a text that is unique in the run, and the same in each replay. */
@@ -83,23 +94,36 @@ export class Driver {
     return "reprise.shielded" in this.tags;
   }
 
+  /** Returns what the server needs to know after the turn. */
+  #report(): object {
+    const cancel = [...this.unwanted].filter(([, task]) => !task.isComplete).map(([action]) => action);
+    const unread = [...(this.#inbox?.unread().keys() ?? [])];
+    return { sagas: Object.fromEntries(this.sagas), ...(cancel.length > 0 && { cancel }), ...(unread.length > 0 && { unread }) };
+  }
+
   #intercept(o: OrchestrationContext): void {
+    const timer = o.createTimer.bind(o);
     const [activity, child, continueAsNew] = [o.callActivity.bind(o), o.callSubOrchestrator.bind(o), o.continueAsNew.bind(o)];
     const edition = this.hasEdition ? { "reprise.edition": "2" } : undefined;
     // The literal gives the functions their names. Without these, the SDK cannot report that code does not fit a history.
     Object.assign(o, {
       callActivity: (name, input, options) => this.#call(options, (tags) => activity(name, input, { ...options, tags: { ...tags, ...edition } })),
       callSubOrchestrator: (name, input, options) => this.#call(options, (tags) => child(name, input, { ...options, tags })),
-      continueAsNew: (...args) => {
+      createTimer: (fireAt) => {
+        const [task, action] = [timer(fireAt), lastAction(o)];
+        if (this.hasEdition) onCancel(o, task, () => o.isReplaying || this.unwanted.set(action, task));
+        return task;
+      },
+      continueAsNew: (input, keepEvents = this.hasDescriptor) => {
         if (this.scopes.size > 0) throw this.#misuse("continueAsNew would end the run before its saga: call it after Saga.run");
         this.refuseMistakes();
-        continueAsNew(...args);
+        continueAsNew(input, keepEvents);
       },
     } satisfies Partial<OrchestrationContext>);
   }
 
   async *#drive(code: Code): Steps<unknown> {
-    let next = await code.next();
+    let next = await this.#runCode(() => code.next());
     for (let afterValue = false; !next.done; ) {
       let outcome: unknown;
       try {
@@ -112,12 +136,21 @@ export class Driver {
       if (this.#refusals.length > maxRefusals) {
         this.#fatal ??= this.#refusals[0];
         this.#refusals = [];
-        next = await code.return(undefined); // no catch can stop this
+        next = await this.#runCode(() => code.return(undefined)); // no catch can stop this
       } else {
-        next = await (afterValue ? code.next(outcome) : code.throw(outcome));
+        next = await this.#runCode(() => (afterValue ? code.next(outcome) : code.throw(outcome)));
       }
     }
     return next.value;
+  }
+
+  async #runCode<T>(code: () => T): Promise<Awaited<T>> {
+    if (this.#inbox) this.#inbox.codeRuns = true;
+    try {
+      return await code();
+    } finally {
+      if (this.#inbox) this.#inbox.codeRuns = false;
+    }
   }
 
   async *#outcome(yielded: unknown, afterValue: boolean): Steps<unknown> {
@@ -143,6 +176,7 @@ export class Driver {
     // The code will clean up after this failure. A cancellation that came later would refuse its first step.
     if (task.isFailed && this.#isCanceled()) throw this.#takeCancellation(task.getException());
     if (task.isFailed) throw task.getException();
+    for (const each of winnersOf(task)) this.#inbox?.see(each);
     return task.result;
   }
 
@@ -209,6 +243,7 @@ export class Driver {
 
   #takeCancellation(cause?: Error): Error {
     const { reason, timeout } = this.#cancellation?.result as { reason?: string; timeout?: boolean };
+    this.#wasCanceled = true;
     if (this.scopes.size > 0) this.#canceledInSaga = true;
     else this.#cancellation = undefined;
     return cause && isNotUndone(cause) ? cause : new RunCanceled(reason, timeout, cause && { cause });
@@ -216,12 +251,9 @@ export class Driver {
 }
 
 /** A new run claims edition 2 in a wrapper around its custom status. The server confirms that with an event in each replay. */
-function claimEdition(o: OrchestrationContext, { unwanted, sagas }: Driver): boolean {
+function claimEdition(o: OrchestrationContext, report: () => object): boolean {
   if (o.isReplaying && o.waitForExternalEvent("reprise.edition").result !== 2) return false;
-  wrapStatus(o, () => {
-    const cancel = [...unwanted].filter(([, task]) => !task.isComplete).map(([action]) => action);
-    return { "reprise.edition": 2, sagas: Object.fromEntries(sagas), ...(cancel.length > 0 && { cancel }) };
-  });
+  wrapStatus(o, () => ({ "reprise.edition": 2, ...report() }));
   return true;
 }
 

@@ -8,7 +8,7 @@ export class RepriseOutcomeUnknown extends Error {
 }
 
 // The SDK passes on only the type, the message and the stack of a failure. So the server puts its mark into the stack.
-const isMarked = (stack: string | undefined) => stack?.split("\n", 1)[0] === "reprise.outcome=unknown";
+const isMarked = (stack: string | undefined, outcome = "unknown") => stack?.split("\n", 1)[0] === `reprise.outcome=${outcome}`;
 
 /** Carries the mark through the SDK's retries, which are separate calls for the server. The error gets the marked stack. */
 export function keepUnknown(task: Task<unknown>): void {
@@ -27,6 +27,11 @@ export function isOutcomeUnknown(error: unknown): boolean {
   if (error instanceof TaskFailedError) return isMarked(error.details.stackTrace);
   if (error instanceof AggregateError && error.errors.some(isOutcomeUnknown)) return true;
   return error instanceof RepriseOutcomeUnknown || (error instanceof Error && isOutcomeUnknown(error.cause));
+}
+
+/** Reports whether a failed step needs its undo. A canceled child may have done a part of its work. */
+export function needsUndo(error: unknown): boolean {
+  return isOutcomeUnknown(error) || (error instanceof TaskFailedError && isMarked(error.details.stackTrace, "canceled"));
 }
 
 /** An orchestrator with a descriptor gets this if its run is canceled. If it escapes, the run ends as Canceled. */

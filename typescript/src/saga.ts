@@ -1,6 +1,6 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
 import { Driver } from "./driver.ts";
-import { CompensationError, isOutcomeUnknown } from "./outcomes.ts";
+import { CompensationError, needsUndo } from "./outcomes.ts";
 import { Scope } from "./scope.ts";
 import { resultOf, shielded, type Steps, tagged, watched } from "./steps.ts";
 import { Until } from "./tasks.ts";
@@ -141,7 +141,7 @@ export class Saga {
     const group = { "reprise.undo-group": this.#driver.newLabel(), ...(this.#options.ownKeys && { "reprise.own-keys": "true" }) };
     const failures = [];
     for (const { name, label, task, undo } of steps.toReversed()) {
-      if (task.isFailed && !isOutcomeUnknown(task.getException())) continue;
+      if (task.isFailed && !needsUndo(task.getException())) continue;
       try {
         yield* tagged(this.#o, { ...group, "reprise.undoes": label }, undo);
       } catch (error) {

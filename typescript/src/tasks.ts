@@ -52,6 +52,17 @@ export function lastAction(o: OrchestrationContext): number {
   return (o as unknown as { _sequenceNumber: number })._sequenceNumber;
 }
 
+/** Calls back when the code cancels the newest timer. That may have fired already, so the SDK must still expect it. */
+export function onCancel(o: OrchestrationContext, timer: TimerTask, canceled: () => unknown): void {
+  const [action, cancel] = [lastAction(o), timer.cancel.bind(timer)];
+  timer.cancel = () => {
+    if (timer.isComplete) return;
+    cancel();
+    (o as unknown as { _pendingTasks: Record<number, Task<unknown>> })._pendingTasks[action] = new TimerTask();
+    canceled();
+  };
+}
+
 /** Reports whether a task waits for nothing but timers and events. */
 export function isIdle(o: OrchestrationContext, task: Task<unknown>): boolean {
   if (task.isComplete || task instanceof TimerTask) return true;

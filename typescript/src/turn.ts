@@ -1,10 +1,12 @@
 import type { OrchestrationContext, TaskHubGrpcWorker } from "@microsoft/durabletask-js";
-import type { OrchestratorRequest } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
+import type { HistoryEvent, OrchestratorRequest } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
 
 /** What the SDK does not show an orchestrator about its work item. */
 export interface Turn {
   /** The property reprise.repaired. */
   repaired: string | undefined;
+  /** The past events, and then the new ones. */
+  history: () => HistoryEvent[];
   warn(message: string): void;
 }
 
@@ -25,10 +27,14 @@ export function turnsOn(worker: TaskHubGrpcWorker): (o: OrchestrationContext) =>
     requests.set(id, request);
     return execute(request, ...rest).finally(() => requests.get(id) === request && requests.delete(id));
   };
-  return (o) => ({
-    repaired: requests.get(o.instanceId)?.getPropertiesMap().get("reprise.repaired")?.getStringValue(),
-    warn: (message) => sdk._logger.warn(message),
-  });
+  return (o) => {
+    const request = requests.get(o.instanceId);
+    return {
+      repaired: request?.getPropertiesMap().get("reprise.repaired")?.getStringValue(),
+      history: () => (request ? [...request.getPasteventsList(), ...request.getNeweventsList()] : []),
+      warn: (message) => sdk._logger.warn(message),
+    };
+  };
 }
 
 /** Makes the worker log and abandon the first turn of these orchestrators, if the server would ignore their edition. */
@@ -50,4 +56,11 @@ export function wrapStatus(o: OrchestrationContext, fields: () => object): void 
     const json = status();
     return `${JSON.stringify(fields()).slice(0, -1)}${json === undefined ? "" : `,"status":${json}`}}`;
   };
+}
+
+/** Ends the run with an error. If that were thrown, the SDK would log it, and then that the run has failed. */
+export function endQuietly(o: OrchestrationContext, error: Error): void {
+  const context = o as unknown as { setFailed(error: Error): void; _completionStatus: unknown };
+  context.setFailed(error);
+  context._completionStatus = undefined;
 }

@@ -6,7 +6,6 @@ import { Driver } from "./driver.ts";
 import { RepriseDoNotRetry } from "./errors.ts";
 import { milliseconds } from "./options.ts";
 import type { Orchestrator } from "./orchestrator.ts";
-import { Repairs } from "./repairs.ts";
 import { Session } from "./session.ts";
 import type { Steps } from "./steps.ts";
 import { Publish } from "./stream.ts";
@@ -66,7 +65,7 @@ export class Worker extends TaskHubGrpcWorker {
   }
 
   #driven(run: TOrchestrator, hasDescriptor: boolean): TOrchestrator {
-    return (o, input) => new Driver(o, new Repairs(o, this.#turnOf(o)), hasDescriptor).run(() => run(o, input));
+    return (o, input) => new Driver(o, this.#turnOf(o), hasDescriptor).run(() => run(o, input));
   }
 
   /** A worker can start again after a stop. If that has not ended yet, this waits for it. */

@@ -222,3 +222,29 @@ test("clean-up runs after a cancellation, and a shield delays one", async () => 
   await new Turns("descriptor", work).play("start => charge", "cancel =>", "fail charge => refund", end);
   await new Turns("descriptor", work).play("start => charge", "cancel =>", "ok charge => reserve", "ok reserve => timer, refund", end);
 });
+
+test("an event is read if its wait has ended a yield, or the code has asked for its result", async () => {
+  const run = new Turns("descriptor", async function* (o) {
+    const [asked, both] = [o.waitForExternalEvent("asked"), whenAll([o.waitForExternalEvent("unseen")])];
+    yield whenAny([o.waitForExternalEvent("lost"), o.waitForExternalEvent("won")]);
+    yield* Ship.call(o, 1);
+    return [asked.result as boolean, both.isComplete];
+  });
+  await run.play("start =>", "raise early =>", "raise Won => ship", "raise lost =>", "raise asked =>", "raise unseen =>");
+  assert.match(run.status ?? "", /"unread":\[0,2,3,4]/);
+  await run.play("ok ship => return [true,true]");
+  assert.match(run.status ?? "", /"unread":\[0,2,4]/);
+});
+
+test("continueAsNew keeps the unread events in their order, unless the code says no", async () => {
+  for (const [keep, want] of [[undefined, "a B a"], [true, "a B a"], [false, ""]] as const) {
+    const run = new Turns("descriptor", async function* (o) {
+      o.waitForExternalEvent("b");
+      yield* Approval.wait(o);
+      o.continueAsNew(1, keep as boolean);
+    });
+    await run.play("start =>", "raise a =>", "raise B =>", "raise a =>", "raise approval => return 1");
+    const carried = run.actions.get("end")?.getCompleteorchestration()?.getCarryovereventsList();
+    assert.equal(carried?.map((event) => event.getEventraised()?.getName()).join(" "), want);
+  }
+});
