@@ -50,6 +50,8 @@ type Instance struct {
 	Untaken []history.Untaken
 	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
 	ToCheck []history.StepToCheck
+	// KeptForCheck is set if the orchestration has ended, and retention leaves it because of these steps.
+	KeptForCheck bool
 	// Release names the release of your code that ran the orchestrator last; empty if it has no name. OtherReleases have
 	// run its activities, its children or earlier turns: the last 16, oldest first.
 	Release       string
@@ -99,7 +101,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	in := instanceFromWire(m.GetState())
 	in.HistoryEvents, in.Waiting, in.Parked = m.GetHistoryEvents(), m.GetWaiting(), m.GetParked()
 	in.Causes, in.Untaken = wire.Causes(m.GetCauses()), wire.Untaken(m.GetUntaken())
-	in.ToCheck = wire.StepsToCheck(m.GetToCheck())
+	in.ToCheck, in.KeptForCheck = wire.StepsToCheck(m.GetToCheck()), m.GetKeptForCheck()
 	in.Release, in.OtherReleases = m.GetRelease(), m.GetOtherReleases()
 	in.OnWorker, in.Workers = m.GetOnWorker(), m.GetWorkers()
 	for _, e := range m.GetEarlier() {

@@ -66,7 +66,7 @@ func stateToWire(in leader.Instance, payloads bool) *durabletask.OrchestrationSt
 func detailToWire(in leader.Instance, payloads bool) *reprisev1.GetInstanceDetailResponse {
 	m := &reprisev1.GetInstanceDetailResponse{
 		Exists: true, State: stateToWire(in, payloads), HistoryEvents: in.HistoryEvents,
-		Release: in.Release, OtherReleases: in.OtherReleases,
+		Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck,
 		Waiting: in.Waiting, Causes: wire.FromCauses(in.Causes), Untaken: wire.FromUntaken(in.Untaken), ToCheck: wire.FromStepsToCheck(in.ToCheck),
 		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline), OnWorker: in.OnWorker, Workers: in.Workers,
 	}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func TestDryRunCountsIdleEntities(t *testing.T) {
 	}
 }
 
-func TestPurgeWithFiltersNamesStepsToCheck(t *testing.T) {
+func TestDryRunsKnowStepsToCheck(t *testing.T) {
 	r, pay := reprise.NewRegistry(reprise.Edition(2)), reprise.NewActivity[int, int]("pay")
 	reprise.Bind(r, pay, func(context.Context, int) (int, error) { return 0, reprise.NonRetryable(reprise.ErrOutcomeUnknown) })
 	reprise.Bind(r, reprise.NewOrchestrator[int, int]("order"), func(o *reprise.Orchestration, amount int) (_ int, err error) {
@@ -98,6 +99,8 @@ func TestPurgeWithFiltersNamesStepsToCheck(t *testing.T) {
 		defer saga.Compensate(o, &err)
 		if amount == 0 {
 			return 0, nil
+		} else if amount < 0 {
+			return 0, errors.New("there is nothing to check")
 		}
 		return reprise.Step(o, &saga, pay, pay, amount).Await(o) // the undo fails, too
 	})
@@ -113,6 +116,10 @@ func TestPurgeWithFiltersNamesStepsToCheck(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", n.APIAddr())
 	exits(t, cli.ExitOK, "start order --id free --input 0 --wait")
 	try(t, "", strings.Fields("start order --id paid --input 42 --wait")...)
+	try(t, "", strings.Fields("start order --id refused --input=-1 --wait")...)
+	if got := exits(t, cli.ExitOK, "hub set --retain-failed 30m --dry-run"); !strings.Contains(got, "purges 0 failed orchestrations now, and 1 more") {
+		t.Errorf("retention keeps one of the two, and the dry run says %q", got)
+	}
 	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order"} {
 		got := exits(t, cli.ExitOK, "purge "+args)
 		if strings.Contains(got, "1 of them have steps to check, which a purge forgets") == strings.Contains(args, "free") {

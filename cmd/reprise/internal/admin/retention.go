@@ -168,11 +168,30 @@ func countIdle(ctx context.Context, c *client.Client, stay time.Duration) (due, 
 // countDue counts the orchestrations whose time is over, and those whose time ends within an hour.
 func countDue(ctx context.Context, c *client.Client, status history.Status, stay time.Duration) (due, soon int64, err error) {
 	edge, of := time.Now().Add(-stay), []history.Status{status}
-	if due, err = c.Count(ctx, client.Filter{Status: of, Completed: client.Period{To: edge}}); err != nil {
+	if due, err = countPurged(ctx, c, client.Filter{Status: of, Completed: client.Period{To: edge}}); err != nil {
 		return 0, 0, err
 	}
-	soon, err = c.Count(ctx, client.Filter{Status: of, Completed: client.Period{From: edge, To: edge.Add(time.Hour)}})
+	soon, err = countPurged(ctx, c, client.Filter{Status: of, Completed: client.Period{From: edge, To: edge.Add(time.Hour)}})
 	return due, soon, err
+}
+
+// countPurged counts the orchestrations that fit a filter, without those that retention keeps for their steps to check.
+func countPurged(ctx context.Context, c *client.Client, f client.Filter) (int64, error) {
+	n, err := c.Count(ctx, f)
+	if n == 0 || err != nil {
+		return n, err
+	}
+	f.WaitsFor = history.WaitsForCheck.String()
+	for in, err := range c.List(ctx, f) {
+		switch {
+		case errors.Is(err, client.ErrInvalid): // release 0.5 knows no steps to check
+		case err != nil:
+			return 0, err
+		case in.KeptForCheck && n > 0: // it may have ended since the count
+			n--
+		}
+	}
+	return n, nil
 }
 
 func fateOfPurged(archive string) string {
