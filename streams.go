@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
@@ -100,12 +101,18 @@ func finalIfFull(err error) error {
 
 // Publish adds an item from an orchestrator, exactly once. Readers get it as soon as the orchestrator waits, and it
 // is final. The error says that the stream's name or the item is invalid (*[PayloadError]); then nothing is added.
+//
+// After a rewind, code gets old results and messages again. In edition 2, it does not add again what it has published
+// for them. What it publishes after a new result or message is always added. Earlier editions add everything again.
 func (s Stream[T]) Publish(o *Orchestration, item T) error {
 	payload, err := s.encode(o.codec, item)
 	if err != nil {
 		return err
 	}
-	o.h.Publish(history.Published{Stream: s.name, Value: payload})
+	p := history.Published{Stream: s.name, Value: payload}
+	if !o.h.MayRepeat() || !o.h.RepeatsItem(p, comparerOf(o, reflect.TypeFor[T]())) {
+		o.h.Publish(p)
+	}
 	return nil
 }
 

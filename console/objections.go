@@ -17,7 +17,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionUnanswered:  "An entity has not answered a call, and may still carry it out. Wait for that, or take the operation back before you allow repeats.",
 	history.ObjectionChildGone:   "A sub-orchestration was purged. It would start from the beginning, and repeat all that it has done.",
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
-	history.ObjectionStreams:     "Activities would write the items of their streams again.",
+	history.ObjectionStreams:     "Streams would get some of their items again.",
 	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
 	history.ObjectionParent:      "An orchestration above this one may have replaced it, or still may. Look at that one first.",
 	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since.",

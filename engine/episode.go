@@ -44,6 +44,7 @@ func (x *Execution) apply(e history.Event) {
 		return
 	}
 	x.position, x.arrivedAt = x.position+1, e.Time
+	x.noteWaking(e)
 	switch b := e.Body.(type) {
 	case history.OrchestratorStarted:
 		x.now, x.notes.earlierReads = e.Time, len(x.notes.clockReads)

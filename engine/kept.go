@@ -43,6 +43,9 @@ type keptDecisions struct {
 	undated bool // see [Handle.IgnoreTimestamps]
 	// keyShift is by how much the key of a local activity is below its ID; see [Execution.shiftKeys].
 	keyShift int32
+	// hasItems is set if items of streams are among them. again is set while the code has got nothing new; see streams.go.
+	hasItems, again bool
+	returnedUntil   int // the position of the last event of [history.Note].Returned
 }
 
 // keptGroup has the kept decisions that may be the same as a new one, oldest first.
@@ -71,6 +74,7 @@ func (x *Execution) SetKept(all []history.KeptDecision) {
 	byID := func(a, b history.KeptDecision) int { return cmp.Compare(a.ID, b.ID) }
 	for _, d := range slices.SortedStableFunc(slices.Values(all), byID) {
 		key := d.Intent.Group()
+		x.kept.hasItems = x.kept.hasItems || key.Kind == 0
 		if x.kept.groups[key] == nil {
 			x.kept.groups[key] = &keptGroup{byType: make(map[any]*keptIndex)}
 		}
@@ -118,7 +122,7 @@ func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID
 	return h.findSame(body, h.x.nextID, intent, history.PayloadOf(body), inputs, fits)
 }
 
-// findSame is findKept for any intent and input. inputs may be nil.
+// findSame is findKept for any intent and input. inputs may be nil, and so is the body of an item of a stream.
 func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, input history.Payload, inputs Inputs, fits func(history.InstanceID) bool) *keptDecision {
 	x := h.x
 	group := x.kept.groups[intent.Group()]
@@ -133,12 +137,17 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 		same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits)
 	}
 	if unreadable != nil {
+		format := "stream %q got an item before the rewind that the codec cannot decode (%s); give the codec its old key, or the stream a new name"
+		decided := "an item for that stream"
+		if body != nil {
+			format = "%q was done before the rewind, with an input that the codec cannot decode (%s); give the codec its old key, or the step a new name"
+			decided = history.Describe(history.Event{ID: x.nextID, Body: body})
+		}
 		x.fail(x.codec.Doubt(&history.NondeterminismError{
 			EventIndex: x.historyEvents,
-			Recorded: fmt.Sprintf("%q was done before the rewind, with an input that the codec cannot decode (%s); give the codec its old key, or the step a new name",
-				intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
-			Decided: history.Describe(history.Event{ID: x.nextID, Body: body}),
-			Site:    cmp.Or(callSite(), endOfProgram),
+			Recorded:   fmt.Sprintf(format, intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
+			Decided:    decided,
+			Site:       cmp.Or(callSite(), endOfProgram),
 		}))
 		x.blockForever()
 	}

@@ -105,7 +105,12 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	}
 	h.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = h.x.level >= history.EditionLevel }
-	return h.keptLocal(task, run) || !h.x.stopsAtGate(task) && h.tryLocal(*task, run)
+	kept := h.keptLocal(task, run)
+	if !kept && (h.x.stopsAtGate(task) || !h.tryLocal(*task, run)) {
+		return false
+	}
+	h.x.kept.again = kept && h.x.kept.hasItems
+	return true
 }
 
 // nextBeginsLocal reports whether the next recorded decision is a pause before this activity.

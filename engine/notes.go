@@ -32,6 +32,7 @@ type notes struct {
 	timer string       // the name of the timer that is being created
 	// refuses is that of the reply to an update that is being decided.
 	refuses bool
+	again   bool // that of the pause that is being decided
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
@@ -152,11 +153,11 @@ func (x *Execution) annotate(e *history.Event) {
 	if writes && x.notes.refuses && e.Body.Kind() == history.KindUpdateCompleted {
 		e.Extra = history.Note{Refuses: true}.Extra()
 	}
-	if writes && x.recall.begins != nil {
-		e.Extra = history.Note{Begins: x.recall.begins}.Extra()
+	if writes && (x.recall.begins != nil || x.notes.again) {
+		e.Extra = history.Note{Begins: x.recall.begins, Again: x.notes.again}.Extra()
 	}
 	recalled := writes && x.recall.large
-	x.recall.begins, x.recall.large = nil, false
+	x.recall.begins, x.recall.large, x.notes.again = nil, false, false
 	run, local := e.Body.(*history.LocalTaskRun)
 	if _, acts := history.IntentOf(e.Body); !acts && !local {
 		return

@@ -39,9 +39,14 @@ func (h *Handle) CommitBeforeLocal() {
 func (h *Handle) pauseBefore(activity string) { h.pauseWith(history.LocalBegins(activity)) }
 
 func (h *Handle) pauseWith(patch string) {
+	x := h.x
+	x.notes.again = x.kept.again
 	h.decide(&history.PatchApplied{Patch: patch})
-	h.x.pause.active = true
-	h.x.block()
+	if r := x.replay; r.active {
+		x.kept.again = x.noteOf(r.recorded[r.cursor-1]).Again
+	}
+	x.pause.active = true
+	x.block()
 }
 
 // endPause lets paused code go on, unless the episode only suspends, resumes or terminates it. It first applies the

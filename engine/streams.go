@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // Publish adds an item to a stream at the end of the episode. It is not a decision: replay drops it, because the
 // entry that recorded the episode has stored it.
@@ -8,6 +12,48 @@ func (h *Handle) Publish(item history.Published) {
 	if h.checkUse("publish to a stream"); !h.Quiet() {
 		h.x.publish(item)
 	}
+}
+
+// A rewind gives the code old events again, and keeps the items that it has published for them. An item repeats one of
+// these if it is equal, and an old event has woken the code. After a new event, even an equal item tells something new,
+// such as a second failure, or the end of a new answer.
+
+// RepeatsItem reports whether readers have an item from before a rewind. Otherwise the caller publishes it.
+func (h *Handle) RepeatsItem(item history.Published, inputs Inputs) bool {
+	x := h.x
+	if h.checkUse("publish to a stream"); h.Quiet() || !x.kept.again {
+		return false
+	}
+	d := h.findSame(nil, history.NoID, history.Intent{Name: item.Stream}, item.Value, inputs, func(history.InstanceID) bool { return true })
+	if d != nil {
+		d.repeated = true
+		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: history.NoID, Ref: d.Ref})
+	}
+	return d != nil
+}
+
+// noteWaking is called with each event that arrives.
+func (x *Execution) noteWaking(e history.Event) {
+	switch kind := e.Body.Kind(); {
+	case !x.kept.hasItems:
+	case kind == history.KindOrchestratorStarted:
+		x.kept.returnedUntil = x.position + x.noteOf(e).Returned
+	case x.position <= x.kept.returnedUntil:
+		x.kept.again = true
+	case kind == history.KindEntityLockGranted, kind == history.KindPlaceGranted: // the code needs a new one to claim its steps
+		x.kept.again = x.gate.closed
+	case !isUnnoticed(e):
+		x.kept.again = x.noteOf(e).Again
+	}
+}
+
+// noteOf returns the note of an event. A malformed one stops the execution.
+func (x *Execution) noteOf(e history.Event) history.Note {
+	note, err := e.Note()
+	if err != nil {
+		x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
+	}
+	return note
 }
 
 // publish collects the items of an episode. Once they exceed [history.MaxStreamBytes], the leader fails the

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"fmt"
 	"regexp"
 	"strconv"
 	"time"
@@ -55,12 +54,8 @@ func (x *Execution) noteRewoundTimes(arrived []history.Event) {
 		if _, ok := e.Body.(*history.ExecutionRewound); !ok {
 			continue
 		}
-		note, err := e.Note()
-		if err != nil {
-			x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
-		}
 		x.kept.times = clockTimes{}
-		for _, t := range note.Times {
+		for _, t := range x.noteOf(e).Times {
 			x.kept.times.add(t.Time)
 		}
 	}

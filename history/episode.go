@@ -63,7 +63,8 @@ type Episode struct {
 	Jitter []TimerJitter
 	// BufferedBytes is the payload of what Buffered counts.
 	BufferedBytes int64
-	// Published are the items that the code has added to streams in this episode, in their order.
+	// Published are the items that the code has added to streams in this episode, in their order. Those in Repeats
+	// are not among them.
 	Published []Published
 	// UnseenResults counts the results with a [WriterNote] that arrived in this episode, but after the end of the code.
 	UnseenResults int
@@ -130,7 +131,7 @@ func (e Episode) Completion() *ExecutionCompleted {
 // Empty reports whether there is nothing to record: the code decided and published nothing, and all that
 // arrived were updates that it refused.
 func (e Episode) Empty(arrived []Event) bool {
-	return len(e.Decided) == 0 && len(e.Published) == 0 && len(e.Unrecorded) > 0 && len(e.Unrecorded) == len(arrived)-1
+	return len(e.Decided) == 0 && len(e.Published)+len(e.Repeats) == 0 && len(e.Unrecorded) > 0 && len(e.Unrecorded) == len(arrived)-1
 }
 
 // publishingVersion stands before an episode that publishes. So a leader that does not know streams refuses the

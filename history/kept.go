@@ -44,6 +44,7 @@ func LocalIntent(name, mark string) Intent {
 }
 
 // KeptDecision is a decision that the history has lost in a rewind, and that the code has not made again.
+// It may also be an item that a lost episode has published. Then its intent has only the name of the stream.
 type KeptDecision struct {
 	Ref    []byte // names it in a [Repeat]
 	ID     int32  // that it had
@@ -80,7 +81,7 @@ func (l *NextLocal) fields(c *pack.Codec) {
 
 // Repeat says that a decision of an episode is the same as a [KeptDecision].
 type Repeat struct {
-	ID  int32
+	ID  int32 // [NoID] for an item of a stream
 	Ref []byte
 }
 

@@ -69,6 +69,14 @@ type Note struct {
 	// Refuses is set on an [UpdateCompleted] if the code has never taken the update, also not before a rewind. No rewind
 	// takes that reply back. It needs [EditionLevel].
 	Refuses bool
+	// Published is set on a recorded [OrchestratorStarted] of edition 2. It has the items that the episode has published,
+	// and those from before a rewind that it has repeated.
+	Published []ItemSpan
+	// Returned is set on an [OrchestratorStarted], and is not recorded. So many events behind it are those that a rewind
+	// has put back into the inbox. Again is set on an old outcome that the code gets later, and on a pause of code that
+	// either has woken. Both are only set if the rewind has kept items of streams, and need [EditionLevel].
+	Returned int
+	Again    bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -156,6 +164,20 @@ func (w *WriterNote) fields(c *pack.Codec) {
 	pack.Texts(c, &w.Streams)
 }
 
+// ItemSpan names Count items in one stored row of a stream, from its item From on.
+type ItemSpan struct {
+	Stream           string
+	Row, From, Count int64
+}
+
+func (s *ItemSpan) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Text(c, &s.Stream)
+	pack.Number(c, &s.Row)
+	pack.Number(c, &s.From)
+	pack.Number(c, &s.Count)
+}
+
 // RemovedStep is a decision with its outcome. Both lack their options, and large payloads.
 type RemovedStep struct {
 	Event
@@ -204,7 +226,7 @@ func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
-		n.Refuses, len(n.RefusedUpdates) > 0))
+		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -241,6 +263,9 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Text(c, &n.Home)
 	c.Bool(&n.Refuses)
 	list(c, &n.RefusedUpdates)
+	list(c, &n.Published)
+	pack.Number(c, &n.Returned)
+	c.Bool(&n.Again)
 }
 
 // bodyField stores a body that may be nil.

@@ -49,6 +49,9 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb18260100dc001dc0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c29291009104":       {RefusedUpdates: []UpdateNumber{0, 4}},
 		"a2bb18290100dc0017c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c20092a1349192a669676e6f7265a16d": {Guard: &Guard{From: "4", Decisions: []Decision{{Ignore, "m"}}}},
 		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0":                       {With: &EventRaised{Name: "e"}},
+		"a2bb18290100dc001ec0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909194a173030102": {Published: []ItemSpan{{"s", 3, 1, 2}}},
+		"a2bb18240100dc001fc0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909002":           {Returned: 2},
+		"a2bb18250100dc0020c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c3":         {Again: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                             {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

@@ -168,7 +168,7 @@ const (
 	ObjectionUnanswered  Objection = "unanswered"
 	ObjectionChildGone   Objection = "child-gone"
 	ObjectionInterrupted Objection = "interrupted" // the run was ended before its code went on from the last rewind
-	ObjectionStreams     Objection = "streams"     // activities would write their items again
+	ObjectionStreams     Objection = "streams"     // streams would get their items again
 	ObjectionFork        Objection = "fork"        // a fork repeats the later steps of its original
 	ObjectionLaterRun    Objection = "later-run"   // a later run of its schedule has completed, and may have done its work
 	// ObjectionUnguarded says that a step might act twice. A [Guard] overcomes it safely.

@@ -304,6 +304,8 @@ func describeKept(text string, piece, value []byte) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
+	case k.Item != nil:
+		return text + " item of " + k.Item.Stream + ": " + history.Shorten(string(k.Input), 40), nil
 	case k.TaskKey != "":
 		return text + " key=" + k.TaskKey, nil
 	case len(k.Outcome) == 0:

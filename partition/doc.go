@@ -20,7 +20,7 @@
 //	history     one row for each episode: OrchestratorStarted, what arrived, what was decided
 //	inbox       messages that wait for a later turn
 //	activities  pending activities: attempt, next attempt, where the input is
-//	kept        what was decided and has an outcome, since the instance was rewound; and what its guard holds back
+//	kept        what was published, or decided and has an outcome, since the instance was rewound; and what its guard holds back
 //	progress    what attempts of pending activities have saved
 //	timers-of   armed timers by instance
 //	children    sub-orchestrations whose end is awaited

@@ -62,6 +62,7 @@ func stored() map[string][2][]byte {
 	special.Outside, special.OutsideDeadline, special.OutsideLimit, special.MayHaveBegun = history.Fence{Epoch: 70000, N: 13}, at(6), at(8), history.Fence{Epoch: 70000, N: 14}
 	special.StartBy, special.CloseBy, special.Progress = at(7), at(9), true
 	sent := &kept{Intent: history.Intent{Kind: history.KindEventSent, Target: "order-2", Name: "paid"}, Input: history.Payload(`1`)}
+	item := history.ItemSpan{Stream: "news", Row: 3, From: 1, Count: 1}
 	local := &kept{Intent: history.LocalIntent("pay", "ff/3"), TaskKey: "fe/2", Unclear: true}
 	retried := *activity
 	retried.Attempts = []history.Attempt{{Number: 2, Node: "n1", Took: time.Second, End: at(3), Error: "no", Retry: at(4)}}
@@ -196,6 +197,8 @@ func stored() map[string][2][]byte {
 			choices: &history.Guard{Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}, decided: true, claims: &rewind.Claims{},
 			reason: "fixed", firstNew: 4, held: 3, heldAgain: 2, unsentBytes: 300, stopped: at(5),
 		}}).Encode()},
+		"guarded-items": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, hasItems: true}}).Encode()},
+		"kept-item":     {rows.PieceKey(itemKey(anAddress, item), 0), rows.PieceValue(1, (&kept{Item: &item, Input: history.Payload(`"a"`)}).encode())},
 		"kept-held": {rows.PieceKey(heldKey(anAddress, heldGroup, 3), 0), rows.PieceValue(1, (&kept{
 			Mark: rewind.NewStep(history.StepChild, "pay", "p-1"),
 			Held: &holding{Episode: 2, Target: "p-1", Again: true, Bytes: 300, Limit: time.Second, Due: at(6), Since: at(5)},

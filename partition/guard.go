@@ -35,10 +35,12 @@ type guard struct {
 	stopped time.Time
 	// shown counts the episodes whose new steps the operator had seen at the last decision.
 	shown int64
+	// hasItems is set if the rewind has kept items of streams; see keptitems.go.
+	hasItems bool
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, 12, func() {
+	rows.NestedField(c, *v != nil, pack.Count(12, *v != nil && (*v).hasItems), func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -52,7 +54,8 @@ func guardField(c *pack.Codec, v **guard) {
 		c.Bool(&g.hadSections)
 		c.Bool(&g.interrupted)
 		pack.Number(c, &g.shown)
-	})
+		c.Bool(&g.hasItems)
+	}, 13)
 }
 
 // IsClaiming reports whether the instance runs, and must still claim steps or holds work back after a guarded rewind.
@@ -110,7 +113,7 @@ func (w *rewinding) raiseGuard() error {
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
 	}
 	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
-	if w.r.guard = g; g.claims != nil {
+	if w.r.guard, g.hasItems = g, w.hasItems; g.claims != nil {
 		g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	}
 	return w.keepReruns()

@@ -220,7 +220,7 @@ func oldFailure(m *rewind.Mark) *history.Failure {
 // fail gives the code a failure as the outcome of a step.
 func (g *guarded) fail(id int32, m *rewind.Mark, f *history.Failure) {
 	outcome := rewind.FailureOf(m.Step.Kind, id, f)
-	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, outcome)})
+	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, outcome), old: true})
 }
 
 // decisionOf returns the decision of a held step.

@@ -37,7 +37,7 @@ func isSent(m *InboxMessage) bool {
 	return kind == history.KindEventRaised || kind == history.KindUpdateRequested
 }
 
-func (g *guarded) isReturned(m *InboxMessage) bool { return m.Number != 0 && m.Number < g.firstNew }
+func (g *guard) isReturned(m *InboxMessage) bool { return m.Number != 0 && m.Number < g.firstNew }
 
 // finish is called after the decisions of a turn that does not end the execution. It reports whether the run can go on.
 func (g *guarded) finish() (goesOn bool, err error) {

@@ -30,8 +30,9 @@ type InboxMessage struct {
 	// Inline bounds the bytes of its row that are in the entry itself, unless it is 0. It is not stored.
 	Inline int
 
-	omitted      int // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
-	omittedStart int // the part of them that is a start
+	omitted      int  // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
+	omittedStart int  // the part of them that is a start
+	old          bool // it is an outcome from before a rewind; see [markReturned]
 }
 
 // EndsPause reports whether the message only asks for the episode after one that was [history.Episode.Paused]. It is

@@ -33,6 +33,8 @@ type kept struct {
 	// Mark and Held are set by a guarded rewind. They need [history.EditionLevel].
 	Mark *rewind.Mark
 	Held *holding
+	// Item is set if this is no decision, but an item of a stream. Input is its value. It needs [history.EditionLevel].
+	Item *history.ItemSpan
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -50,6 +52,8 @@ func onlySends(i history.Intent) bool {
 func (k *kept) encode() []byte {
 	fields := 2
 	switch {
+	case k.Item != nil:
+		fields = 12
 	case k.Mark != nil || k.Held != nil:
 		fields = 11
 	case k.UnclearChild != "":
@@ -84,6 +88,7 @@ func (k *kept) fields(c *pack.Codec) {
 	pack.Text(c, &k.UnclearChild)
 	rewind.MarkField(c, &k.Mark)
 	holdingField(c, &k.Held)
+	rows.ValueField(c, &k.Item)
 }
 
 // keep writes a row, which may exist.
@@ -176,7 +181,7 @@ func returnOutcome(k *kept, id int32, fx *Effects) error {
 	outcome, err := rows.DecodeEvent(k.Outcome)
 	if err == nil {
 		outcome.Body = rewind.OutcomeFor(outcome.Body, id)
-		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome})
+		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome, old: true})
 	}
 	return err
 }

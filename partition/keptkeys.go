@@ -20,6 +20,7 @@ import (
 //	heldGroup              steps that a guarded run holds back; see guardheld.go
 //	stoppedGroup           its timers meanwhile; see guardclock.go
 //	impasseGroup           one row that says why it is parked; see guardpark.go
+//	itemsGroup             items of streams; a hash of their stream and row follows the group; see keptitems.go
 //	even, below triesEnd   what the tries of an activity share; see kepttries.go and guardreruns.go
 //	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
 const (
@@ -30,6 +31,7 @@ const (
 	heldGroup     = 16
 	stoppedGroup  = 18
 	impasseGroup  = 20
+	itemsGroup    = 22
 	triesEnd      = 1 << 48
 )
 

@@ -16,7 +16,7 @@ import (
 // differently each time. So the executor gets the kept decisions, and its episode says which of them the code
 // has repeated. If it does not say so, as for a worker, equal bytes decide.
 
-// ReadKept returns the kept decisions of an instance that have their input.
+// ReadKept returns the kept decisions of an instance that have their input, and its kept items.
 func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 	return ReadKeptWith(r, a, nil)
 }
@@ -26,7 +26,9 @@ func ReadKeptWith(r Reader, a Address, g *history.Guard) (all []history.KeptDeci
 	table := rows.Key(a, TableKept, 0)
 	err = rows.ScanWhole(r, rows.KeptPrefix(a, intentGroup), rows.PrefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
-		if err == nil && k.hasInput() {
+		if err == nil && k.Item != nil {
+			all = append(all, history.KeptDecision{Ref: slices.Clone(key[len(table):]), Intent: history.Intent{Name: k.Item.Stream}, Input: slices.Clone(k.Input), Done: true})
+		} else if err == nil && k.hasInput() {
 			all = append(all, history.KeptDecision{
 				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
 			})

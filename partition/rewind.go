@@ -100,6 +100,9 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
 	}
+	if err := w.keepItems(); err != nil {
+		return fx, err
+	}
 	w.keepChecks()
 	if err := w.shorten(); err != nil {
 		return fx, err
@@ -157,7 +160,8 @@ type rewinding struct {
 	children []history.KeptChild
 	progress leftProgress
 	refusals refusals
-	asked    *history.ExecutionStarted // see [RewindOptions]
+	lostItems
+	asked *history.ExecutionStarted // see [RewindOptions]
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -271,7 +275,11 @@ func (w *rewinding) resume(fx *Effects) error {
 			}
 		}
 		if w.StaysCanceled(d) {
-			storeMessage(w, w.a, w.r, &InboxMessage{Event: d.UnknownOutcome(w.now)}, w.r.nextNumber(), rows.UnsplitBytes)
+			outcome := d.UnknownOutcome(w.now)
+			if err := markAgain(&outcome, w.hasItems); err != nil {
+				return err
+			}
+			storeMessage(w, w.a, w.r, &InboxMessage{Event: outcome}, w.r.nextNumber(), rows.UnsplitBytes)
 		}
 		if !w.IsResumed(d) || w.Held[d.ID] {
 			continue

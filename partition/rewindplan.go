@@ -52,6 +52,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	allowed := o.Undone.AllowsRepeats()
 	objects := o.Form >= WithNotes && !allowed
 	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
+	if refusal == nil && itemsErr == nil {
+		itemsErr = w.findItems(s, earlier.Left, allowed)
+	}
 	if !objects {
 		repeatsErr = nil
 	}
@@ -144,9 +147,11 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
 		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
 	}
-	if open := len(w.reopenedUpdates()) + len(w.movable); repeated+open > maxRewound {
+	open := len(w.reopenedUpdates()) + len(w.movable)
+	if repeated+open > maxRewound {
 		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
 	}
+	w.rowsLeft, w.bytesLeft = maxRewound-repeated-open, maxCopiedBytes-copied
 	return nil
 }
 

@@ -52,17 +52,19 @@ func (st *openStream) save(s Store, a Address, r *Record) {
 	s.Set(streamPrefix(a, TableStreams, st.name), st.encode())
 }
 
-// addItems appends items of a task. first is the index of the first one.
-func (st *openStream) addItems(s Store, a Address, task, first int64, items []history.Payload) {
+// addItems appends items of a task, and returns their rows. first is the index of the first one.
+func (st *openStream) addItems(s Store, a Address, task, first int64, items []history.Payload) (spans []history.ItemSpan) {
 	st.Items += int64(len(items))
 	for len(items) > 0 {
 		n := 0
 		for size := 0; n < len(items) && size < streamRowBytes; n++ {
 			size += len(items[n]) + history.StreamItemOverhead
 		}
+		spans = append(spans, history.ItemSpan{Stream: st.name, Row: st.Rows, Count: int64(n)})
 		st.addRow(s, a, streamRow{Task: task, First: first, Items: items[:n]})
 		first, items = first+int64(n), items[n:]
 	}
+	return spans
 }
 
 func (st *openStream) addRow(s Store, a Address, row streamRow) {
@@ -101,22 +103,22 @@ func byStream(published []history.Published) (groups []history.StreamWrite) {
 	return groups
 }
 
-// publish adds what an orchestrator has published. The caller writes the record.
-func publish(s Store, a Address, r *Record, published []history.Published) error {
+// publish adds what an orchestrator has published, and returns where it is. The caller writes the record.
+func publish(s Store, a Address, r *Record, published []history.Published) (spans []history.ItemSpan, err error) {
 	if len(published) == 0 {
-		return nil
+		return nil, nil
 	}
 	for _, group := range byStream(published) {
 		st, err := loadStream(s, a, r, group.Stream)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		st.addItems(s, a, 0, st.Published, group.Items)
+		spans = append(spans, st.addItems(s, a, 0, st.Published, group.Items)...)
 		st.Published += int64(len(group.Items))
 		st.PublishedBytes += int64(group.Bytes())
 		st.save(s, a, r)
 	}
-	return nil
+	return spans, nil
 }
 
 // ValidatePublished reports why no stream can take one of the items.

@@ -46,7 +46,8 @@ type Turn struct {
 	// NotesQuiet is set from that level on, if the code of the episode lacks recorded steps.
 	NotesQuiet bool
 
-	choices *history.Guard // set if an operator has decided since the last turn
+	choices *history.Guard     // set if an operator has decided since the last turn
+	items   []history.ItemSpan // see [history.Note].Published
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -125,14 +126,15 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := settleItems(s, a, r, t); err != nil {
 		return Effects{}, err
 	}
-	if err := publish(s, a, r, t.Episode.Published); err != nil {
+	if err := applyItems(s, a, r, &t); err != nil {
 		return Effects{}, err
 	}
 	told, err := noteSaga(s, a, r, t)
 	if err != nil {
 		return Effects{}, err
 	}
-	if r.IsClaiming() {
+	claiming := r.IsClaiming()
+	if claiming {
 		if err := newGuarded(s, a, r, t, nil).begin(); err != nil {
 			return Effects{}, err
 		}
@@ -203,6 +205,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 	}
+	if err := markReturned(r, fx.Returned, claiming); err != nil {
+		return fx, err
+	}
 	for _, m := range fx.Returned {
 		storeMessage(s, a, r, m, r.nextNumber(), rows.UnsplitBytes)
 	}
@@ -219,8 +224,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if (t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil) && !t.Ended.IsZero() {
-		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices}.Extra()
+	if (t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil) && !t.Ended.IsZero() {
+		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items}.Extra()
 	}
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

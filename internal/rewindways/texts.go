@@ -16,7 +16,7 @@ var risks = map[history.Objection]string{
 	history.ObjectionUnanswered:  "Look at the entity first. Send the call again only if the entity has not run it, and will not",
 	history.ObjectionChildGone:   "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 	history.ObjectionInterrupted: "Steps from before the last rewind may run twice. Check first that this does no harm",
-	history.ObjectionStreams:     "Activities run again, and write their items twice. Check first that this does no harm",
+	history.ObjectionStreams:     "Activities or the orchestrator add some of their items twice. Check first that this does no harm",
 	history.ObjectionLaterRun:    "Check first that no other run of its schedule has done its work since, as one that uses the last result does",
 	history.ObjectionUnguarded:   "Without a guard, check first that no step would act twice",
 }
@@ -106,7 +106,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionUnanswered:  "an entity has not answered a call, and may still carry it out",
 	history.ObjectionChildGone:   "a purged sub-orchestration would start from the beginning",
 	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",
-	history.ObjectionStreams:     "activities would write the items of their streams again",
+	history.ObjectionStreams:     "streams would get some of their items again",
 	history.ObjectionUnguarded:   "without a guard, a step might act twice",
 	history.ObjectionParent:      "an orchestration above it may have replaced it, or still may",
 	history.ObjectionLock:        "the run has failed in a critical section",

@@ -74,10 +74,10 @@ func TestLookLetsOnlyOneEventOvertake(t *testing.T) {
 			}
 			in.messages, letters[m] = append(in.messages, m), letter
 		}
-		n, more := in.nextMessages(time.Time{})
+		n, note := in.nextMessages(time.Time{})
 		got := ""
 		for i, m := range in.messages {
-			if got += letters[m]; i == n-1 && more != nil {
+			if got += letters[m]; i == n-1 && note.MoreEvents {
 				got += "+|"
 			} else if i == n-1 {
 				got += "|"

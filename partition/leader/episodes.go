@@ -167,7 +167,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	in.messages = in.messages[n:]
 	early := ep.offerEarly(in, j)
 	arrived := make([]history.Event, 0, 1+len(j.messages))
-	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}, Extra: note})
+	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}})
 	var sent []contract.SentResult
 	for _, m := range j.messages {
 		if m.sentBy != "" && m.attempt != nil {
@@ -178,6 +178,12 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		} else if !m.EndsPause() {
 			arrived = append(arrived, m.Recorded())
 		}
+		if in.record.IsReturned(&m.InboxMessage) {
+			note.Returned++
+		}
+	}
+	if note.MoreEvents || note.Returned > 0 {
+		arrived[0].Extra = note.Extra()
 	}
 	ep.requested++
 	j.request = EpisodeRequest{

@@ -173,7 +173,7 @@ func (m *message) isTimer() bool { return m.Event.Body.Kind() == history.KindTim
 
 // nextMessages returns how many messages the next episode takes, and the note of its first event. If the code looks for
 // events, it first moves these to the front.
-func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
+func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note) {
 	if in.record.Look == "" || !in.paused() {
 		n = in.limitMessages(portion(in.messages))
 		if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
@@ -185,7 +185,7 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
 				n = i
 			}
 		}
-		return n, nil
+		return n, note
 	}
 	var found []*message
 	reach, more := in.reachOfLook(now), false
@@ -202,11 +202,9 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
 	})
 	if in.messages = slices.Insert(rest, 1, found...); len(found) == 0 {
 		in.emptyLooks++
-		return 1, nil
+		return 1, note
 	}
 	in.emptyLooks = 0
-	if n = in.limitMessages(portion(found)); n < len(found) || more {
-		note = history.Note{MoreEvents: true}.Extra()
-	}
-	return 1 + n, note
+	n = in.limitMessages(portion(found))
+	return 1 + n, history.Note{MoreEvents: n < len(found) || more}
 }

@@ -139,6 +139,11 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 		maxPending += undoDecisions
 	}
 	rows := int(s.pending)
+	for _, repeat := range ep.Repeats {
+		if repeat.ID == history.NoID { // the row of a kept item is deleted
+			rows++
+		}
+	}
 	for _, u := range ep.Unrecorded {
 		if u.Failure != nil { // with a message ID, it is stored twice
 			rows, s.other = rows+refusalRows, s.other+2*partition.InlineBytes(u.Failure.Bytes())

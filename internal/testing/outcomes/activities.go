@@ -21,6 +21,7 @@ var (
 	refund      = reprise.NewActivity[call, reprise.None]("refund")
 	recall      = reprise.NewActivity[job, reprise.None]("recall") // undoes a child
 	receipts    = reprise.NewStream[receipt]("receipts")
+	passed      = reprise.NewStream[string]("passed") // see [announce]
 
 	errRefused  = reprise.NewError("outcomes.refused", "the service refuses")
 	errBusy     = reprise.NewError("outcomes.busy", "the service is busy")

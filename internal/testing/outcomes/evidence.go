@@ -19,9 +19,10 @@ type report map[string]*sight
 
 // sight is what the code saw of one step.
 type sight struct {
-	Receipt receipt `json:",omitempty"`
-	Error   string  `json:",omitempty"` // for people
-	Causes  cause   `json:",omitempty"` // 0 after a success
+	Receipt   receipt `json:",omitempty"`
+	Announced bool    `json:",omitempty"` // the receipt was published
+	Error     string  `json:",omitempty"` // for people
+	Causes    cause   `json:",omitempty"` // 0 after a success
 	// SagaFailed says that the step belongs to a saga that has failed, and ToCheck that its error calls for a person.
 	SagaFailed bool `json:",omitempty"`
 	ToCheck    bool `json:",omitempty"`
@@ -129,6 +130,7 @@ type run struct {
 	seen     report // nil if the code has not come to its end
 	kept     []receipt
 	streamed []receipt
+	passed   []string
 }
 
 func (e *evidence) life() int { return len(e.repairs) }
@@ -201,13 +203,21 @@ func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
 		err = errors.Join(err, json.Unmarshal(r.Output, &r.kept))
 	}
 	if slices.Contains(o.program.features(), Streamed) {
-		for item, problem := range client.Read(o.ctx, o.client, id, receipts, client.FinalOnly(), client.NoWait()) {
-			if _, ended := errors.AsType[*client.EndedError](problem); !ended {
-				r.streamed, err = append(r.streamed, item.Value), errors.Join(err, problem)
-			}
-		}
+		err = errors.Join(err, readFinal(o, id, receipts, &r.streamed))
+	}
+	if inEdition2(o.with) {
+		err = errors.Join(err, readFinal(o, id, passed, &r.passed))
 	}
 	return r, err
+}
+
+func readFinal[T any](o *order, id reprise.InstanceID, s reprise.Stream[T], into *[]T) (err error) {
+	for item, problem := range client.Read(o.ctx, o.client, id, s, client.FinalOnly(), client.NoWait()) {
+		if _, ended := errors.AsType[*client.EndedError](problem); !ended {
+			*into, err = append(*into, item.Value), errors.Join(err, problem)
+		}
+	}
+	return err
 }
 
 func (o *order) readHistory(e *evidence) error {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -121,5 +122,29 @@ func (j judge) feed() {
 		if !fits && (saw != nil || end.Status != history.Terminated || j.life() == 0) { // a rewind takes the report back
 			j.complain(streamFitsResult, "readers have %q of %s, and the code saw %+v", text, s.Path, saw)
 		}
+	}
+}
+
+func inEdition2(with []Feature) bool { return overlap(with, features{Edition2, Careless}) }
+
+// announce publishes the result of a step twice: with its receipt, and with an item that is equal for a step that is redone.
+func announce(o *reprise.Orchestration, path string, r receipt) error {
+	return cmp.Or(passed.Publish(o, path+" "+string(r)), passed.Publish(o, path))
+}
+
+// published checks that readers have both items once for each result that the code has got.
+func (j judge) published(r run, s Step, saw *sight) {
+	results, plain := map[string]int{}, 0
+	for _, item := range r.passed {
+		if got, ok := strings.CutPrefix(item, s.Path+" "); ok {
+			results[got]++
+		} else if item == s.Path {
+			plain++
+		}
+	}
+	forked := slices.Contains(j.repairs, Fork) || slices.Contains(j.repairs, ForkRedo) // it lacks the items of what it has copied
+	missed := saw.Announced && results[string(saw.Receipt)] == 0 && !forked
+	if missed || plain != len(results) || slices.ContainsFunc(slices.Collect(maps.Values(results)), func(n int) bool { return n > 1 }) {
+		j.complain(publishedOnce, "%s has published %q, and its code saw %q for %s", r.ID, r.passed, saw.Receipt, s.Path)
 	}
 }

@@ -235,6 +235,10 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 // keep notes the result of a step, and returns it if it stands for an effect.
 func (f frame) keep(o *reprise.Orchestration, s Step, do func(*reprise.Orchestration, Step) (receipt, error)) ([]receipt, error) {
 	r, err := do(o, s)
+	if err == nil && r != "" && s.has(services...) && inEdition2(f.trial.with) {
+		err = announce(o, s.Path, r)
+		f.seen.of(s.Path).Announced = err == nil
+	}
 	if f.seen.of(s.Path).Receipt = r; s.has(services...) || s.has(operations...) {
 		return []receipt{r}, err
 	}

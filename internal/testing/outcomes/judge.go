@@ -74,6 +74,7 @@ const (
 	placeIsExclusive  Rule = "a place has one run, until its activities have ended"
 	idleExpires       Rule = "an idle entity expires"
 	streamFitsResult  Rule = "readers keep the items of the results that the code saw"
+	publishedOnce     Rule = "readers get each publication once, also after a rewind"
 )
 
 // Transient trouble changes when a run ends, not how.
@@ -129,8 +130,9 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 		j.eachSight(j.timer)
 		j.eachSight(j.cancellation)
 	}
-	if overlap(j.met, features{Edition2, Careless}) {
+	if inEdition2(j.met) {
 		j.fourRules()
+		j.eachSight(j.published)
 	}
 }
 

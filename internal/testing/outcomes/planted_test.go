@@ -52,6 +52,8 @@ var bugs = []plantedBug{
 		"if displaced && !m.Returning {", "if displaced = displaced && !BUG; displaced && !m.Returning {", []Rule{laterIsLater, newestWins}, features{Line, CancelOldest}},
 	{"the items of a canceled call become final", "partition/streamresults.go",
 		"closeWriters(s, a, r, w, false)", "closeWriters(s, a, r, w, BUG)", []Rule{streamFitsResult}, features{Feed, Deadline, Edition1}},
+	{"a rewound run publishes its items again", "engine/streams.go",
+		"h.Quiet() || !x.kept.again", "h.Quiet() || !x.kept.again || BUG", []Rule{publishedOnce}, features{Guarded, Edition2, Parallel}},
 	{"timers fire early", "partition/leader/timers.go",
 		"ts.heap[0].timer.Due.After(ts.now) {", "ts.heap[0].timer.Due.After(ts.now) && !(BUG && ts.heap[0].timer.Due.Sub(ts.now) < 50*time.Millisecond) {", []Rule{timerKeepsTime}, nil},
 	{"a limiter grants a permit too many", "partition/internal/limiters/window.go",
