@@ -25,7 +25,7 @@ type Invitation struct {
 	Mark     uint64
 	Level    int
 	// Clock is the partition's clock when the attempt was sent, in nanoseconds since 1970. The worker adds the time
-	// since it got the attempt, so the episode is never ahead of that clock.
+	// since it got the attempt, and takes its own clock if that is later.
 	Clock int64
 	// Within is how soon the attempt must end.
 	Within time.Duration

@@ -20,7 +20,9 @@ const slackParts = 1000
 // host got the attempt. It returns when the code yields, however long that takes.
 func (h *Host) Early(ctx context.Context, task *contract.ActivityTask, result history.Payload, took time.Duration) contract.EarlyEpisode {
 	id, to := task.Attempt, &task.Invitation
-	early := contract.EarlyEpisode{From: to.Mark, Level: to.Level, Mark: h.marks.Add(1), Clock: to.Clock + int64(took)}
+	// The invitation's clock lacks the time of its trip, so alone it can lie before what the activity has done.
+	clock := max(to.Clock+int64(took), time.Now().UnixNano())
+	early := contract.EarlyEpisode{From: to.Mark, Level: to.Level, Mark: h.marks.Add(1), Clock: clock}
 	now := early.Time()
 	episode, err := h.orchestrators.Episode(ctx, contract.EpisodeRequest{
 		Key:  contract.ExecutionKey{Partition: id.Partition, Epoch: id.Fence.Epoch, Hub: id.Hub, Instance: id.Instance, Execution: id.Execution},

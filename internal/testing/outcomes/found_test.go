@@ -171,6 +171,15 @@ func TestCanceledCallWithAnUnreadInput(t *testing.T) {
 	check(t, c)
 }
 
+// The worker runs the turn behind the charge, and the attempt has taken a while to reach it.
+func TestTurnOnAWorkerIsNotOlderThanItsStep(t *testing.T) {
+	c := Case{With: features{Edition2, Careless, Workers, FarApart, Crowded}}
+	for n := range 8 {
+		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{step(Charge)}})
+	}
+	check(t, c)
+}
+
 func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }
 
 // The first attempt runs on, on a host that is cut off, while the code goes on with the result of the second.
