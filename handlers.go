@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/reprise-run/reprise/engine"
@@ -60,7 +61,7 @@ func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) 
 	o.validators.set(name, o.owner().scope, check)
 }
 
-func (o *Orchestration) handleUpdates(name, what string, fn func(history.Payload) (history.Payload, *history.Failure)) {
+func (o *Orchestration) handleUpdates(name, what string, out reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
 	o = o.owner()
 	handle := func(asked *engine.Update) {
 		b := o.newBranch(nil)
@@ -70,7 +71,7 @@ func (o *Orchestration) handleUpdates(name, what string, fn func(history.Payload
 			if failure == nil && b.refusedStep != nil { // a handler cannot await its step
 				result, failure = nil, FailureOf(o.codec, b.refusedStep)
 			}
-			o.h.Reply(asked, result, failure)
+			o.reply(asked, out, result, failure)
 		})
 	}
 	if o.h.HandleUpdates(name, handle); !o.edition2() {

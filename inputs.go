@@ -3,6 +3,7 @@ package reprise
 import (
 	"reflect"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/fields"
@@ -35,6 +36,14 @@ func compareInput(from Sender, decision history.Body, in reflect.Type) {
 	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
 		o.h.CompareInput(decision, comparerOf(o, in))
 	}
+}
+
+// reply answers an update. A rewind recognizes the reply by the value of its result.
+func (o *Orchestration) reply(u *engine.Update, out reflect.Type, result history.Payload, failure *history.Failure) {
+	if o.h.MayRepeat() {
+		u.Results = comparerOf(o, out)
+	}
+	o.h.Reply(u, result, failure)
 }
 
 func comparerOf(o *Orchestration, in reflect.Type) sameinput.Comparer {

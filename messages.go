@@ -297,12 +297,12 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 //
 // From edition 2 on, the handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	u.plain.handle(o, reflect.TypeFor[In](), payloadHandler(o.codec, u.plain.what(), fn))
+	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), fn))
 }
 
-func (u update) handle(o *Orchestration, inType reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
+func (u update) handle(o *Orchestration, inType, outType reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
 	what := u.what()
-	o.handleUpdates(u.name, what, func(input history.Payload) (history.Payload, *history.Failure) {
+	o.handleUpdates(u.name, what, outType, func(input history.Payload) (history.Payload, *history.Failure) {
 		o.parkAtLoss(what, input, inType)
 		return fn(input)
 	})
@@ -354,7 +354,7 @@ func (a Asked[In, Out]) Reply(out Out, err error) {
 	if err != nil {
 		output = nil
 	}
-	a.o.h.Reply(a.update, output, FailureOf(a.o.codec, err))
+	a.o.reply(a.update, reflect.TypeFor[Out](), output, FailureOf(a.o.codec, err))
 }
 
 // fromUpdate implements received.

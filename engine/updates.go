@@ -13,6 +13,9 @@ import (
 // Update is an update that the code has accepted. It is replied to once.
 type Update struct {
 	*history.UpdateRequested
+	// Results compares its result with one from before a rewind; see [Handle.MayRepeat]. Nil: only equal bytes are the same.
+	Results Inputs
+
 	number int // its number in arrival order
 	place  int
 	start  int
@@ -151,6 +154,9 @@ func (h *Handle) Reply(u *Update, result history.Payload, failure *history.Failu
 func (h *Handle) reply(u *Update, result history.Payload, failure *history.Failure) {
 	if !u.replied {
 		h.x.updates.open = slices.DeleteFunc(h.x.updates.open, func(other *Update) bool { return other == u })
+		if failure == nil && h.MayRepeat() {
+			h.x.noteSameReply(u, result)
+		}
 		h.decide(h.x.replyTo(u, result, failure))
 	}
 }
@@ -180,7 +186,7 @@ func (x *Execution) dropRefusedUpdates(rewound history.Event) {
 // updateRequested accepts or refuses an update that arrived. On replay all updates are
 // accepted, because only accepted ones are recorded.
 func (x *Execution) updateRequested(b *history.UpdateRequested, startBytes int) {
-	if !x.replay.active {
+	if !x.replay.active && !x.mayBeEarly(b) {
 		q := x.updates.arrivals.queues[b.Name]
 		if q == nil {
 			x.refuse(&history.Failure{Type: history.FailureNoHandler, Message: noHandler("update", b.Name, x.updates.names).Error()})

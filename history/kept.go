@@ -43,6 +43,11 @@ func LocalIntent(name, mark string) Intent {
 	return Intent{Kind: KindLocalTaskRun, Name: name, Target: InstanceID(mark)}
 }
 
+// ReplyIntent returns the intent of the reply to an update. Its result stands for the input.
+func ReplyIntent(name, request string) Intent {
+	return Intent{Kind: KindUpdateCompleted, Name: name, Target: InstanceID(request)}
+}
+
 // KeptDecision is a decision that the history has lost in a rewind, and that the code has not made again.
 // It may also be an item that a lost episode has published. Then its intent has only the name of the stream.
 type KeptDecision struct {

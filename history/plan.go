@@ -91,6 +91,7 @@ const (
 	StepCall     StepKind = "call"    // of an entity
 	StepMessage  StepKind = "message" // an event, a signal, or a start that is not awaited
 	StepWait     StepKind = "wait"    // a timer
+	StepReply    StepKind = "reply"   // to an update; its result or its error stands for the input
 )
 
 // StepOutcome says what had become of a step before the rewind.

@@ -11,6 +11,10 @@ func (s PlannedStep) BeforeText() string {
 	switch {
 	case s.Before == WasCompleted && s.Kind == StepMessage:
 		text = "sent"
+	case s.Before == WasCompleted && s.Kind == StepReply:
+		text = "replied"
+	case s.Kind == StepReply:
+		text = "replied with an error"
 	case s.Before == WasUnknown:
 		text = "may have acted"
 	}
@@ -26,10 +30,19 @@ func (s PlannedStep) BeforeText() string {
 // PlanText says for people what becomes of the step. It names no flag and no button.
 func (s PlannedStep) PlanText() string {
 	text := cmp.Or(reasonTexts[s.Reason], string(s.Reason))
+	if s.Kind == StepReply {
+		text = cmp.Or(replyTexts[s.Reason], text)
+	}
 	if s.Awaits != nil {
 		text += fmt.Sprintf(", but waits for #%d", *s.Awaits)
 	}
 	return text
+}
+
+var replyTexts = map[StepReason]string{
+	ReasonSameInput:  "may get another reply, of which its caller does not hear",
+	ReasonUnclaimed:  "needs your decision, unless the code gives the same reply",
+	ReasonOtherInput: "needs your decision: the code now gives another reply",
 }
 
 var reasonTexts = map[StepReason]string{

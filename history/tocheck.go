@@ -10,14 +10,15 @@ import (
 // StepToCheck is a step whose effect a person must check, because the code could not settle it.
 //
 // The status of an instance lists the oldest 20 steps that its code has reported, 20 that a forced end such as a
-// termination has left, and 20 of earlier executions. A last item counts the rest.
+// termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
 //
 // A forced end also lists an activity that was canceled and is still in its grace. It lists a function of Saga.Add
 // only if the saga also has a Step or a function of Saga.OnFailure, or has begun to undo.
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
-// turn lists the steps of the new history. A listed step that a rewind redoes stays listed, because the effect of its
-// old call may still exist. A purge deletes the list with the instance.
+// turn lists the steps of the new history. A listed step that a guarded rewind takes back stays listed until the code
+// gets its outcome again. One that a rewind redoes stays for good, because the effect of its old call may still exist.
+// A purge deletes the list with the instance.
 type StepToCheck struct {
 	// Step names it, such as `activity "card.charge"`.
 	Step string `json:"step,omitempty"`

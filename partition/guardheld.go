@@ -103,6 +103,8 @@ func (g *guarded) intercept(e history.Event) (done bool, err error) {
 			return g.cancelHeld(b.TaskID, b.Request)
 		}
 		return g.holdAs(e, rewind.NewStep(history.StepMessage, "cancel", b.Instance), b.Instance)
+	case *history.UpdateCompleted:
+		return false, g.claimReply(e.ID, b)
 	case *history.ExecutionCompleted:
 		return false, g.end(e)
 	}
@@ -117,6 +119,7 @@ func (g *guarded) intercept(e history.Event) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	g.r.claimCheck(m, e.ID)
 	return g.holdAs(e, m, intent.Target)
 }
 

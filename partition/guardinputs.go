@@ -126,6 +126,7 @@ func (g *guarded) reuse(p pair, old *kept) error {
 		return err
 	}
 	g.r.claim(old)
+	g.r.claimCheck(old.Mark, p.id)
 	g.fx.again, g.reused = nil, true
 	if old.Intent.Kind == history.KindTaskScheduled {
 		if g.fx.again = old; !old.isDone() && !old.Unclear { // otherwise only its key keeps it from acting twice

@@ -15,7 +15,8 @@ import (
 )
 
 // An impasse is the plan of a guarded run that cannot go on: nothing runs while work is held, the code would end with
-// unclaimed steps, or its next local activity must wait. The turn that leads there is not recorded, so a row has the plan.
+// unclaimed steps, it gives an update another reply, or its next local activity must wait. The turn that leads there is
+// not recorded, so a row has the plan.
 
 // An impasse has the inputs of maxPairsOfName steps with one name, and maxShownPairs in all. So its row has one piece.
 const (
@@ -38,6 +39,11 @@ func FindImpasse(state Reader, a Address, record *Record, t Turn) (*history.Plan
 	r.Worker, t.Messages, t.Waiting = cmp.Or(t.Episode.Worker, r.Worker), copyMessages(t.Messages), copyMessages(t.Waiting)
 	g := newGuarded(rows.NewDraft(state), a, r, t, &Effects{})
 	err = cmp.Or(g.begin(), takeMessages(g, a, r, t.Messages))
+	for _, u := range t.Refusals {
+		if err == nil {
+			err = g.claimReply(history.NoID, u)
+		}
+	}
 	for _, e := range decided {
 		if err == nil {
 			err = decide(g.Store, a, r, e, t, g.fx)
@@ -46,6 +52,10 @@ func FindImpasse(state Reader, a Address, record *Record, t Turn) (*history.Plan
 	var goesOn bool
 	switch {
 	case err != nil:
+	case len(g.fx.otherReplies) > 0: // the code may still ask for the other steps
+		p := &history.Plan{Guarded: true, Stage: history.PlanParked, Steps: g.fx.otherReplies}
+		rewind.Finish(p, a.ID)
+		return p, nil
 	case end == nil:
 		goesOn, err = g.finish()
 	default:
@@ -81,7 +91,7 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	err = scanOldSteps(g, rows.Key(g.a, TableKept, 0), g.claims, func(old oldStep) bool {
 		if !bytes.Equal(old.key, g.localKey) {
 			keys, marks = append(keys, old.key), append(marks, old.Mark)
-			if old.Mark.Again && !old.Mark.MustBeClaimed(g.choices) && (old.hasInput() || bytes.HasPrefix(old.key, reruns)) {
+			if old.Mark.Again && !old.Mark.IsForgottenUndo() && !old.Mark.MustBeClaimed(g.choices) && (old.hasInput() || bytes.HasPrefix(old.key, reruns)) {
 				later = append(later, old.Mark)
 			}
 		}
@@ -171,7 +181,11 @@ func ImpasseText(p *history.Plan) string {
 	for _, t := range texts {
 		if i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == t.reason }); i >= 0 {
 			step, clause := p.Steps[i], "may have acted"
-			if step.Before == history.WasNotAsked {
+			if step.Kind == history.StepReply && t.reason == history.ReasonOtherInput {
+				return fmt.Sprintf("the code gives update %q another reply than its caller has got in step %d", step.Name, step.Number)
+			} else if step.Kind == history.StepReply {
+				return fmt.Sprintf("the code goes on without the reply to update %q that its caller has got in step %d", step.Name, step.Number)
+			} else if step.Before == history.WasNotAsked {
 				return fmt.Sprintf("the code has gone on without %q, which may be a failed step with another input", step.Name)
 			} else if t.reason == history.ReasonOvertaken {
 				clause = "would run again"

@@ -128,7 +128,7 @@ func (g *guarded) settle(now bool) error {
 		g.awaitsLock = !s.Entered
 		return s.Entered
 	})
-	if err != nil || g.held == 0 || g.heldAgain == 0 && !g.claims.AllClaimed() && g.stepRuns() && !now {
+	if err != nil || g.held == 0 || g.heldAgain == 0 && !g.claims.StepsClaimed() && g.stepRuns() && !now {
 		return err
 	}
 	if err := g.releaseAllowed(now); err != nil || !now && (g.hasNews() || g.stepRuns()) {

@@ -29,7 +29,7 @@ func (w *rewinding) keepDecisions() error {
 			}
 		}
 	}
-	return nil
+	return w.keepReplies(inline)
 }
 
 // inlineBytes returns how many bytes of a kept row are in the entry itself.
@@ -48,6 +48,9 @@ func (w *rewinding) markBytes() (n int) {
 	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
 		intent, _ := history.IntentOf(e.Body)
 		n += len(intent.Name) + len(intent.Target) + history.FailureIn(e.Body).Bytes() + 32
+	}
+	for _, reply := range w.Replies {
+		n += 2*len(reply.Step.Name) + len(reply.Step.Failure) + len(reply.Decided.Request)
 	}
 	return n
 }

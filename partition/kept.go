@@ -46,7 +46,7 @@ func (k *kept) isDone() bool { return len(k.Outcome) > 0 || onlySends(k.Intent) 
 
 // onlySends reports whether a decision has no outcome.
 func onlySends(i history.Intent) bool {
-	return i.Kind == history.KindEventSent || i.Kind == history.KindEntityOperationSignaled || i.Detached
+	return i.Kind == history.KindEventSent || i.Kind == history.KindEntityOperationSignaled || i.Kind == history.KindUpdateCompleted || i.Detached
 }
 
 func (k *kept) encode() []byte {
@@ -165,6 +165,9 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 	}
 	if b, ok := e.Body.(*history.TaskScheduled); ok && err == nil {
 		fx.again, err = continueTries(s, a, r, e.ID, b, fx.again)
+	}
+	if fx.again != nil {
+		r.claimCheck(fx.again.Mark, e.ID)
 	}
 	if r.claim(fx.again); err != nil || fx.again == nil || e.Body.Kind() == history.KindLocalTaskRun {
 		return false, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -31,10 +32,29 @@ type checks struct {
 	// kept is set by a turn of edition 2. The edition of the record would not do: the next execution may end before
 	// it has one, or get an older one.
 	kept bool
+	// rewound are those that the code has forgotten in a guarded rewind, until it gets their outcomes again.
+	rewound []rewoundCheck
+}
+
+// rewoundCheck is such a step. An item that only counts stays as long as any other.
+type rewoundCheck struct {
+	step *history.StepToCheck
+	name string
+	// id is the decision that awaits the outcome if the step is claimed, and otherwise the number of its mark.
+	id      int32
+	claimed bool
+}
+
+func (x *rewoundCheck) fields(c *pack.Codec) {
+	c.Array(4)
+	rows.ValueField(c, &x.step)
+	pack.Text(c, &x.name)
+	pack.Number(c, &x.id)
+	c.Bool(&x.claimed)
 }
 
 func checksField(c *pack.Codec, v **checks) {
-	rows.NestedField(c, *v != nil, pack.Count(5, (*v).value().kept), func() {
+	rows.NestedField(c, *v != nil, pack.Count(5, (*v).value().kept, len((*v).value().rewound) > 0), func() {
 		x := rows.OrNew(v)
 		rows.ValuesField(c, &x.earlier)
 		rows.ValuesField(c, &x.named)
@@ -42,7 +62,8 @@ func checksField(c *pack.Codec, v **checks) {
 		c.Time(&x.lastNamed)
 		pack.Text(c, &x.listedDay)
 		c.Bool(&x.kept)
-	}, 6)
+		rows.ItemsField(c, &x.rewound, (*rewoundCheck).fields)
+	}, 6, 7)
 }
 
 // value returns a copy. c may be nil.
@@ -58,7 +79,7 @@ func (r *Record) ToCheck() []history.StepToCheck {
 	if r.checks == nil || r.Status.Ended() {
 		return r.ToCheckAtEnd()
 	}
-	return joinSteps(r.checks.earlier, r.checks.named)
+	return joinSteps(r.checks.earlier, r.checks.rewoundSteps(), r.checks.named)
 }
 
 // ToCheckAtEnd is [Record.ToCheck] with the steps of sagas that stay if the instance is ended without its code.
@@ -67,7 +88,14 @@ func (r *Record) ToCheckAtEnd() []history.StepToCheck {
 	if c == nil {
 		return nil
 	}
-	return joinSteps(c.earlier, c.named, c.inForce)
+	return joinSteps(c.earlier, c.rewoundSteps(), c.named, c.inForce)
+}
+
+func (c *checks) rewoundSteps() (steps []history.StepToCheck) {
+	for _, x := range c.rewound {
+		steps = append(steps, *x.step)
+	}
+	return steps
 }
 
 // KeptForCheck reports whether the run has ended with steps to check that must stay until a person purges it.
@@ -78,7 +106,7 @@ func (r *Record) KeptForCheck() bool {
 // HeldSteps returns how many steps the record holds.
 func (r *Record) HeldSteps() int {
 	c := r.checks.value()
-	return len(c.earlier) + len(c.named) + len(c.inForce)
+	return len(c.earlier) + len(c.rewound) + len(c.named) + len(c.inForce)
 }
 
 // joinSteps appends lists, and adds up their counts in one last item.
@@ -114,6 +142,7 @@ func (r *Record) noteChecks(t Turn) {
 		if c.named, c.inForce = t.Episode.ToCheck, t.Episode.InForce; t.Episode.Completion() != nil {
 			c.inForce = nil
 		}
+		c.settle(func(x rewoundCheck) bool { return x.claimed && endsWait(t, x.id) })
 	}
 	r.checks = &c
 }
@@ -142,21 +171,109 @@ func (r *Record) asEarlier(steps []history.StepToCheck) []history.StepToCheck {
 	return joinSteps(steps)
 }
 
-// keepChecks keeps the named steps that are redone. They get new keys, so nothing settles what the old ones have done.
+// keepChecks keeps the listed steps that the code forgets. Those that are redone get new keys, so nothing settles what
+// the old ones have done.
 func (w *rewinding) keepChecks() {
-	c := w.r.checks.value()
-	var redone, others []history.StepToCheck
-	for _, step := range c.named {
-		if d := w.Past.Decisions[step.TaskID]; step.More == 0 && d != nil && d.Void {
-			redone = append(redone, step)
+	if w.r.checks == nil {
+		return
+	}
+	c, before := *w.r.checks, w.r.checks.rewound
+	var redone []history.StepToCheck
+	var more int64
+	c.rewound = nil
+	add := func(x rewoundCheck) {
+		if x.step.More > 0 || len(c.rewound) == history.MaxToCheck {
+			more += max(x.step.More, 1)
 		} else {
-			others = append(others, step)
+			c.rewound = append(c.rewound, x)
 		}
 	}
-	if len(redone) > 0 {
-		c.earlier, c.named = w.r.asEarlier(joinSteps(c.earlier, redone)), others
-		w.r.checks = &c
+	// takes reports whether the code forgets the step of a decision.
+	takes := func(step history.StepToCheck, id int32) bool {
+		d := w.Past.Decisions[id]
+		if step.More > 0 || d == nil {
+			return false
+		}
+		step.Execution = cmp.Or(step.Execution, w.r.Execution)
+		if d.Void {
+			redone = append(redone, step)
+			return true
+		}
+		m, awaited := w.Unsettled(d)
+		if m != nil && awaited != nil {
+			add(rewoundCheck{&step, m.Step.Name, awaited.ID, true})
+		} else if m != nil {
+			add(rewoundCheck{&step, m.Step.Name, m.Step.Number, false})
+		}
+		return m != nil
 	}
+	for _, x := range before {
+		if !x.claimed {
+			add(x)
+		} else {
+			takes(*x.step, x.id)
+		}
+	}
+	for _, list := range []*[]history.StepToCheck{&c.named, &c.inForce} {
+		*list = slices.DeleteFunc(slices.Clone(*list), func(step history.StepToCheck) bool {
+			if step.More > 0 && len(c.rewound) > 0 { // the steps that it counts are newer
+				more += step.More
+				return true
+			}
+			return takes(step, step.TaskID)
+		})
+	}
+	if more > 0 && len(c.rewound) > 0 {
+		c.rewound = append(c.rewound, rewoundCheck{step: &history.StepToCheck{More: more}})
+	}
+	if len(redone) > 0 {
+		c.earlier = w.r.asEarlier(joinSteps(c.earlier, redone))
+	}
+	w.r.checks = &c
+}
+
+// claimCheck notes that a decision asks again for a step that may be listed. m may be nil.
+func (r *Record) claimCheck(m *rewind.Mark, id int32) {
+	c := r.checks.value()
+	i := slices.IndexFunc(c.rewound, func(x rewoundCheck) bool {
+		return m != nil && !x.claimed && x.id == m.Step.Number && x.name == m.Step.Name
+	})
+	if i < 0 {
+		return
+	}
+	c.rewound = slices.Clone(c.rewound)
+	c.rewound[i].id, c.rewound[i].claimed = id, true
+	if m.Step.Kind == history.StepLocal { // its decision has its outcome
+		c.settle(func(x rewoundCheck) bool { return x.claimed && x.id == id })
+	}
+	r.checks = new(c)
+}
+
+// settle removes rewound steps. The code names them again if they are still in doubt.
+func (c *checks) settle(settled func(rewoundCheck) bool) {
+	if c.rewound = slices.DeleteFunc(slices.Clone(c.rewound), settled); len(c.rewound) == 1 && c.rewound[0].step.More > 0 {
+		c.rewound = nil
+	}
+}
+
+// endsWait reports whether the code gets the outcome of a decision in a turn, or cancels it.
+func endsWait(t Turn, id int32) bool {
+	return slices.ContainsFunc(t.Messages, func(m *InboxMessage) bool {
+		of, ok := history.OutcomeOf(m.Event.Body)
+		return ok && of == id
+	}) || slices.ContainsFunc(t.Episode.Decided, func(e history.Event) bool {
+		switch b := e.Body.(type) {
+		case *history.TaskCancelRequested:
+			return b.TaskID == id
+		case *history.TaskCanceled:
+			return b.TaskID == id
+		case *history.EntityOperationCanceled:
+			return b.TaskID == id
+		case *history.SubOrchestrationInstanceCanceled:
+			return b.TaskID == id && b.Instance == ""
+		}
+		return false
+	})
 }
 
 // InheritChecks gives a new record the steps to check of the run that it restarts or replaces.

@@ -20,6 +20,8 @@ type Turn struct {
 	Messages []*InboxMessage
 	// Waiting are the messages that have arrived since.
 	Waiting []*InboxMessage
+	// Refusals are the replies to the updates that the episode does not record. Only [FindImpasse] reads them.
+	Refusals []*history.UpdateCompleted
 	// Untaken are the accepted events among them, if the turn ends the instance. They need Ended.
 	Untaken []*InboxMessage
 	// Episode is what was decided.
@@ -100,6 +102,8 @@ type Effects struct {
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // all that a Go worker of release 0.4 tells of a child's earlier tries
 	kept       *keptSearch                 // nil until the turn needs it
+
+	otherReplies []history.PlannedStep // the first that differ from those before a rewind
 }
 
 // Task is an activity that was scheduled.

@@ -72,6 +72,11 @@ func RefuseUpdate(s Store, a Address, r *Record, m *InboxMessage, failure *histo
 	if err := RecordReply(s, a, r.keyForm(), r.StartedAs(), reply, true); err != nil {
 		return nil, err
 	}
+	if r.guard != nil {
+		if err := newGuarded(s, a, r, Turn{}, &Effects{}).claimReply(history.NoID, reply); err != nil {
+			return nil, err
+		}
+	}
 	return reply, deleteSource(s, a, r, m)
 }
 

@@ -164,6 +164,7 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s := newOutage(t, 2)
 	s.fail("own1", "own-parent1", "late1")
 	s.says(cli.ExitOK, "why own1", "Deploy a fix first", "!--guarded")
+	s.says(cli.ExitOK, "why late1", "the plan of a rewind without choices")
 	s.says(cli.ExitOK, "why own-parent1", "would fail again")
 	s.says(cli.ExitEnded, "rewind own1", "own1 was rewound, but has failed again", "reprise why own1", "no stock")
 	s.says(cli.ExitOK, "why late1", "reprise rewind late1 --from", "!Then rewind")

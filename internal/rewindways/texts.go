@@ -35,6 +35,9 @@ func upgradeText(refused *history.Plan) string {
 
 // StepText is [history.PlannedStep.PlanText]. For a parked run, it is known what the code asks for.
 func StepText(s history.PlannedStep, parked bool) string {
+	if parked && s.Reason == history.ReasonUnclaimed && s.Kind == history.StepReply {
+		return "needs your decision: the code has not replied again"
+	}
 	if parked && s.Reason == history.ReasonUnclaimed {
 		return "needs your decision: the code has not asked for it again"
 	}
@@ -61,7 +64,7 @@ func ReleasedText(p *history.Plan, step string) string {
 	var names stepnames.List
 	for _, s := range p.Steps {
 		if s.Awaits != nil && slices.ContainsFunc(p.Steps, func(o history.PlannedStep) bool {
-			return o.Instance == s.Instance && o.Number == *s.Awaits && (o.Name == step || fmt.Sprint(o.Number) == step)
+			return o.Instance == s.Instance && o.Number == *s.Awaits && isNamed(o, step)
 		}) {
 			names = names.With(s.Name)
 		}
@@ -70,7 +73,20 @@ func ReleasedText(p *history.Plan, step string) string {
 	if len(names) > 0 {
 		text += fmt.Sprintf(": %s", names)
 	}
+	if NamesReplies(p, step) {
+		return text
+	}
 	return text + ". If it has replaced one of them, that work is done twice"
+}
+
+func isNamed(s history.PlannedStep, step string) bool {
+	return s.Name == step || fmt.Sprint(s.Number) == step
+}
+
+// NamesReplies reports whether a name or a number stands only for replies to updates.
+func NamesReplies(p *history.Plan, step string) bool {
+	named := slices.DeleteFunc(slices.Clone(p.Steps), func(s history.PlannedStep) bool { return !isNamed(s, step) })
+	return len(named) > 0 && !slices.ContainsFunc(named, func(s history.PlannedStep) bool { return s.Kind != history.StepReply })
 }
 
 // AloneText says when a child may be rewound in spite of [history.ObjectionParent].
@@ -90,6 +106,8 @@ func decisionText(c history.Choice, s history.PlannedStep) string {
 	case c == history.RunAgain:
 		return fmt.Sprintf("Run %q now. Choose this only if no later step depends on its outcome. "+
 			"If one has replaced it, the work is done twice. If one was a refund, the work is not paid for", s.Name)
+	case s.Kind == history.StepReply:
+		return fmt.Sprintf("Continue whatever the code replies to %q. Its caller does not hear of that, so tell them if the difference matters", s.Name)
 	case s.Reason == history.ReasonOtherInput:
 		return fmt.Sprintf("Run %q a second time, with the new input. If it is a payment, refund the first one yourself", s.Name)
 	}
@@ -138,4 +156,5 @@ func Choices(undone history.Undone, g *history.Guard) string {
 	return strings.Join(words, " ")
 }
 
-const uncancelsText = "This takes the cancellation back, and the run does the rest of its work. If nobody wants that, finish its cleanup by hand instead"
+// UncancelsText warns of a rewind to [history.PointEnded].
+const UncancelsText = "This takes the cancellation back, and the run does the rest of its work. If nobody wants that, finish its cleanup by hand instead"

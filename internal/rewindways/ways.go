@@ -63,7 +63,7 @@ func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if w.Plan = p.Plan; !Refused(p) {
 		if p.Plan != nil && p.Plan.Point == history.PointEnded {
-			w = w.with(uncancelsText)
+			w = w.with(UncancelsText)
 		}
 		return []Way{w}, nil
 	}

@@ -17,7 +17,7 @@ func TestWaysSayThatTheyTakeACancellationBack(t *testing.T) {
 			t.Fatalf("%s: got %v and %v, want redo and keep", point, ways, err)
 		}
 		for _, w := range ways {
-			if slices.Contains(w.Texts, uncancelsText) != want {
+			if slices.Contains(w.Texts, UncancelsText) != want {
 				t.Errorf("%s: the texts are %q", point, w.Texts)
 			}
 		}

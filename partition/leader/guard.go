@@ -12,13 +12,15 @@ import (
 // parkAtImpasse parks a guarded run instead of recording a turn after which it could not go on. It
 // reports whether it has dropped the turn.
 func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (dropped bool, err error) {
-	if !in.record.IsClaiming() || j.episode.Empty(j.request.Arrived) {
+	if !in.record.IsClaiming() || j.episode.Empty(j.request.Arrived) && !in.record.OwesReplies() {
 		return false, nil
 	}
 	t := partition.Turn{Began: j.began, Ended: ep.now, Episode: j.episode, Messages: inboxMessages(j.messages)}
 	for _, u := range j.episode.Unrecorded {
 		if u.Failure == nil {
 			t.Waiting = append(t.Waiting, t.Messages[u.Index])
+		} else if b, ok := t.Messages[u.Index].Event.Body.(*history.UpdateRequested); ok {
+			t.Refusals = append(t.Refusals, &history.UpdateCompleted{Request: b.Request, Name: b.Name, Failure: u.Failure})
 		}
 		t.Messages[u.Index] = nil
 	}

@@ -51,7 +51,11 @@ func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {
 			if d.HasNumber() {
 				step = "#" + d.Step
 			}
-			if s.add(choiceEffects[d.Choice], step); d.Choice == history.Ignore {
+			effect := choiceEffects[d.Choice]
+			if rewindways.NamesReplies(p, d.Step) {
+				effect = "The run goes on whatever the code replies to %s. Its caller does not hear of that."
+			}
+			if s.add(effect, step); d.Choice == history.Ignore {
 				s.add("%s.", rewindways.ReleasedText(p, d.Step))
 			}
 		}

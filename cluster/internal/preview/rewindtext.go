@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/stepnames"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -22,6 +23,9 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 		s.add("It goes back to the step that you have chosen, and continues from there.")
 	} else {
 		s.add("It goes back to just before its failure, and continues from there.")
+	}
+	if t.plan.Point == history.PointEnded {
+		s.add("%s.", rewindways.UncancelsText)
 	}
 	if len(undone) > 0 && !redoes {
 		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(undone))

@@ -87,3 +87,11 @@ func TestUnansweredCallStopsARewind(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// The update arrives again before the code waits for it, and its reply has the time in it.
+func TestRedoClaimsAReply(t *testing.T) {
+	p := repaired(RewindRedo, step(Charge), step(Update), pay(Down))
+	if got := check(t, Case{With: features{Edition2, Guarded}, Programs: []Program{p}}).Rewinds[0]; got[ranOn] != 1 {
+		t.Errorf("got %v", got)
+	}
+}

@@ -22,6 +22,7 @@ import (
 //     wanting that step. Then the step is overtaken, and only the operator can let it run.
 //   - A new step may be such a step with another input, if it has its name. So it is overtaken if the code goes on to
 //     other steps while it is held. And it may be the fallback of one, which it then overtakes.
+//   - The reply to an update must be claimed, too; see replies.go.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
 
@@ -29,6 +30,10 @@ type Claims struct {
 	unclaimed []byte
 	base      int32
 	earlier   int
+	// replies is like unclaimed. leading are the names of the steps before the last reply. A new step with such a name
+	// may be an undo, or an old step with another input, and the reply may need it.
+	replies []byte
+	leading []string
 
 	reached int32 // the highest number of a step in force of which the code knows
 	asked   int32 // the highest number of a step that it wants to run again
@@ -48,7 +53,7 @@ type Claims struct {
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, 13, func() {
+	rows.NestedField(c, *v != nil, pack.Count(13, false, *v != nil && len((*v).replies)+len((*v).leading) > 0), func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		pack.Binary(c, &cl.unclaimed)
@@ -63,7 +68,9 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.doubtful)
 		pack.Number(c, &cl.left)
 		pack.Number(c, &cl.leftForNew)
-	})
+		pack.Binary(c, &cl.replies)
+		pack.Texts(c, &cl.leading)
+	}, 15)
 }
 
 func (w *Plan) identity() uint64 { return xxhash.Sum64String(string(w.Past.Execution)) | 1 }
@@ -95,6 +102,10 @@ func (w *Plan) Claims() *Claims {
 		mayLose := m.woken != never || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
 		needed = needed || m.Again && (mayLose || m.KeepsFailure(w.Guard)) && w.reruns(s)
 	}
+	for _, r := range w.Replies {
+		marks = append(marks, r.Mark)
+	}
+	c.leading = w.leadingNames()
 	if len(w.Held) > 0 { // their marks have the numbers of another history
 		c.reached = never - 1
 	}
@@ -125,25 +136,35 @@ func (m *Mark) Reopen(g *history.Guard) *Claims {
 
 // Recount sets the unclaimed steps. marks are those of all steps for which the code has not asked yet.
 func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
-	var numbers []int32
-	c.unclaimed, c.earlier = nil, 0
+	var numbers, replies []int32
+	c.earlier = 0
 	for _, m := range marks {
 		switch {
 		case !m.MustBeClaimed(g):
+		case c.Knows(m) && m.isReply():
+			replies = append(replies, m.Step.Number)
 		case c.Knows(m):
 			numbers = append(numbers, m.Step.Number)
 		default:
 			c.earlier++
 		}
 	}
-	if len(numbers) > 0 {
-		var set big.Int
-		c.base = slices.Min(numbers)
-		for _, n := range numbers {
-			set.SetBit(&set, int(n-c.base), 1)
-		}
-		c.unclaimed = set.Bytes()
+	if all := slices.Concat(numbers, replies); len(all) > 0 {
+		c.base = slices.Min(all)
 	}
+	c.unclaimed, c.replies = c.withBits(nil, 1, numbers...), c.withBits(nil, 1, replies...)
+}
+
+// withBits returns a copy of a set in which the bits for some numbers have a value.
+func (c *Claims) withBits(set []byte, value uint, numbers ...int32) []byte {
+	bits := new(big.Int).SetBytes(set)
+	for _, n := range numbers {
+		bits.SetBit(bits, int(n-c.base), value)
+	}
+	if bits.Sign() == 0 {
+		return nil
+	}
+	return bits.Bytes()
 }
 
 // MustBeClaimed reports whether other steps wait for this one.
@@ -155,7 +176,10 @@ func (m *Mark) MustBeClaimed(g *history.Guard) bool {
 func (c *Claims) Knows(m *Mark) bool { return c != nil && m != nil && m.rewind == c.rewind }
 
 // AllClaimed reports whether the run may end, or do something new.
-func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
+func (c *Claims) AllClaimed() bool { return c.StepsClaimed() && !c.OwesReplies() }
+
+// StepsClaimed is [Claims.AllClaimed] without the replies.
+func (c *Claims) StepsClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
 
 // Done reports whether the rule will hold no further step back.
 func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched && c.doubts == 0 }
@@ -169,12 +193,14 @@ func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	if c.Knows(m) {
 		number = m.Step.Number
 	}
-	c.reached, c.overtaken, c.left = max(c.reached, number), c.wokenAt, c.newest
+	set := &c.replies
+	if !m.isReply() {
+		set, c.reached, c.overtaken, c.left = &c.unclaimed, max(c.reached, number), c.wokenAt, c.newest
+	}
 	switch {
 	case !m.MustBeClaimed(g):
 	case c.Knows(m):
-		set := new(big.Int).SetBytes(c.unclaimed)
-		c.unclaimed = set.SetBit(set, int(number-c.base), 0).Bytes()
+		*set = c.withBits(*set, 0, number)
 	default:
 		c.earlier--
 	}
@@ -216,7 +242,7 @@ func (c *Claims) Wake(last int32) { c.wokenAt = last }
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
 	if !m.Again {
 		doubtful := c.doubts > 0 && m.nameBits()&^c.doubtful == 0
-		return doubtful && id <= c.left && m.Step.Kind != history.StepMessage && c.AllClaimed() && !m.Has(history.RunAgain, g)
+		return doubtful && id <= c.left && m.Step.Kind != history.StepMessage && c.StepsClaimed() && !m.Has(history.RunAgain, g)
 	}
 	followed := m.woken <= c.asked || m.woken != never && id <= c.leftForNew
 	passed := m.dormant || m.woken <= c.reached || followed && m.Step.Before != history.WasUndone
@@ -226,7 +252,11 @@ func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Gua
 // Holds reports whether a step must wait for unclaimed ones.
 func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
 	switch {
-	case c.AllClaimed(), m.Again && m.Has(history.RunAgain, g):
+	case m.Again && m.Has(history.RunAgain, g):
+		return false
+	case c.awaitsReply(m):
+		return true
+	case c.StepsClaimed():
 		return false
 	case c.earlier > 0 || !c.Knows(m):
 		return true

@@ -34,6 +34,7 @@ type Decision struct {
 	Settled   bool                // the code gets its failure again; see keepSettled
 	clockRead int64               // see [history.Note]
 	timerName string              // likewise
+	refuses   bool                // likewise
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
 	retries, retriedBy *Decision

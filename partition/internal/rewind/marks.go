@@ -84,6 +84,9 @@ func (m *Mark) Has(c history.Choice, g *history.Guard) bool {
 	return g.Chooses(c, m.Step.Number, m.Step.Name)
 }
 
+// IsForgottenUndo reports whether the step belongs to an undo that began behind the cut.
+func (m *Mark) IsForgottenUndo() bool { return m.Step.Reason == history.ReasonUndoForgotten }
+
 // IsDormant reports whether the step is from before the cut, and the code can at most retry it.
 func (m *Mark) IsDormant() bool { return m.dormant }
 
@@ -100,6 +103,24 @@ func (w *Plan) MarkOf(d *Decision) *Mark {
 	return w.marks[d.firstTry()]
 }
 
+// Unsettled returns the mark of a step that may have acted, and whose outcome the code forgets in a guarded rewind; or
+// nil. awaited is the try for which the code waits at the cut; nil: it must ask for the step again.
+func (w *Plan) Unsettled(d *Decision) (m *Mark, awaited *Decision) {
+	i := slices.IndexFunc(w.steps, func(s step) bool { return s.first() == d.firstTry() })
+	if i < 0 || !w.steps[i].mayHaveActed() {
+		return nil, nil
+	}
+	for _, try := range w.steps[i] {
+		if try.IsWork() && try.IsOpen(w.Cut) && !try.WasAskedToEnd(w.Cut) {
+			return w.MarkOf(d), try
+		}
+	}
+	if last := w.steps[i].last(); last.Row < w.Cut || last.Skipped {
+		return nil, nil
+	}
+	return w.MarkOf(d), nil
+}
+
 // markSteps gives each step its mark. The tries must have been joined and settled.
 func (w *Plan) markSteps() {
 	p := w.Past
@@ -114,6 +135,9 @@ func (w *Plan) markSteps() {
 		u := undos[last.ID]
 		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
 			m.Step.Before, m.Step.Failure = history.WasUndone, ""
+		}
+		if undo := s[0].Undo; undo != nil && p.RowOf(undo.Since) >= w.Cut {
+			m.Step.Reason = history.ReasonUndoForgotten
 		}
 		if last.Skipped || last.Void && u == nil {
 			continue
@@ -223,7 +247,7 @@ type Rerun struct {
 func (w *Plan) Reruns() (all []Rerun) {
 	inForce := make(map[string]bool)
 	for _, m := range slices.AppendSeq(slices.Clone(w.earlier), maps.Values(w.marks)) {
-		inForce[m.Step.Name] = inForce[m.Step.Name] || m.InForce
+		inForce[m.Step.Name] = inForce[m.Step.Name] || m.InForce && !m.isReply()
 	}
 	for _, s := range w.steps {
 		m, d := w.marks[s.first()], s[0]

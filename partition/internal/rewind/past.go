@@ -145,7 +145,7 @@ func (p *Past) addNote(e history.Event) error {
 	}
 	note, err := p.NoteOf(e)
 	d.clockRead, d.timerName, p.Guarded = note.ClockRead, note.Timer, p.Guarded || note.Guarded
-	p.gaveUp = max(p.gaveUp, note.GaveUp)
+	d.refuses, p.gaveUp = note.Refuses, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}

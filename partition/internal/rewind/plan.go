@@ -32,6 +32,8 @@ type Plan struct {
 	Way
 	// These name the steps that might act twice; see partition.RewindForecast.
 	AfterClock, Handled, Unrepeatable stepnames.List
+	// Replies are those that the run must claim, in their order.
+	Replies []Reply
 
 	steps   []step
 	marks   map[*Decision]*Mark // by the first decision of the step
@@ -53,6 +55,7 @@ func NewPlan(p *Past, o Options) (w *Plan, err error) {
 	}
 	if o.Guard != nil {
 		w.findBackOffs()
+		w.markReplies()
 	}
 	return w, NotRewindable(err)
 }

@@ -117,10 +117,15 @@ func (s step) describe() history.PlannedStep {
 		line.Before = history.WasFailed
 	}
 	if f != nil {
-		text, _, _ := strings.Cut(f.Text(), "\n")
-		line.Failure = history.Shorten(text, shownFailureBytes)
+		line.Failure = ShownFailure(f)
 	}
 	return line
+}
+
+// ShownFailure returns what a plan says of a failure.
+func ShownFailure(f *history.Failure) string {
+	text, _, _ := strings.Cut(f.Text(), "\n")
+	return history.Shorten(text, shownFailureBytes)
 }
 
 // undosByStep returns the undo of each step that may have one in force, by the ID of the step's decisions.

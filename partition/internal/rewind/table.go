@@ -25,6 +25,9 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			backOffs[try.EndedIn()] = true
 		}
 	}
+	for _, r := range w.Replies {
+		marks = append(marks, r.Mark)
+	}
 	waits, claims := NewLines(append(marks, w.earlier...), w.Guard), w.Claims()
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
@@ -35,7 +38,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		switch reason := w.objectionTo(s, forgotten[d.ID], t.Objections); {
 		case reason != "":
 			line.Fate, line.Reason = history.FateDecide, reason
-		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard):
+		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard) && !m.IsForgottenUndo():
 			line = waits.Held(m, claims != nil && claims.IsOvertaken(m, never, false, w.Guard))
 		case d == w.WaitsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
@@ -47,6 +50,14 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		_, line.MayBeFrom = w.Past.wayTo(s)
 		t.Steps = append(t.Steps, line)
 	}
+	for _, r := range w.Replies {
+		line := r.Unclaimed()
+		if !r.MustBeClaimed(w.Guard) {
+			line.Fate, line.Reason, line.Choices = history.FateKeep, history.ReasonSameInput, nil
+		}
+		t.Steps = append(t.Steps, line)
+	}
+	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return int(x.Number) - int(y.Number) })
 	for _, m := range w.earlier {
 		if m.MustBeClaimed(w.Guard) {
 			t.Steps = append(t.Steps, m.Unclaimed())
@@ -73,7 +84,7 @@ func (w *Plan) objectionTo(s step, undone bool, all []history.Objection) history
 
 func (w *Plan) whyKept(s step, m *Mark, undone bool) history.StepReason {
 	switch {
-	case s[0].Void:
+	case s[0].Void, m.IsForgottenUndo() && m.Again && !m.KeepsFailure(w.Guard):
 		return history.ReasonUndoForgotten
 	case undone && s.completed():
 		return history.ReasonRestored
@@ -100,6 +111,7 @@ func whyUnchanged(before history.StepOutcome) history.StepReason {
 type Lines struct {
 	guard   *history.Guard
 	numbers []int32 // of the unclaimed steps, sorted
+	reply   *int32  // of the first unclaimed reply
 	earlier *int32  // of one from an earlier rewind
 }
 
@@ -111,6 +123,10 @@ func NewLines(marks []*Mark, g *history.Guard) *Lines {
 		case g == nil || !m.MustBeClaimed(g):
 		case m.rewind == 0:
 			l.earlier = &m.Step.Number
+		case m.isReply():
+			if l.reply == nil || m.Step.Number < *l.reply {
+				l.reply = &m.Step.Number
+			}
 		default:
 			l.numbers = append(l.numbers, m.Step.Number)
 		}
@@ -144,6 +160,9 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 	if line.Awaits = l.earlier; i < len(l.numbers) {
 		line.Awaits = new(l.numbers[i])
 	}
+	if line.Awaits == nil && l.reply != nil && (!m.Again || *l.reply < line.Number) {
+		line.Awaits = l.reply
+	}
 	if overtaken {
 		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
 	}
@@ -175,6 +194,9 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 		alone := &history.Guard{Decisions: []history.Decision{d}}
 		applies := func(m *Mark) bool {
 			named := m.Has(d.Choice, alone)
+			if m.isReply() {
+				return named && d.Choice == history.Ignore
+			}
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
 				return named && m.InForce
 			}

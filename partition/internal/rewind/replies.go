@@ -1,0 +1,78 @@
+package rewind
+
+import (
+	"math/big"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A reply that a caller has got is an effect, so a guarded run must claim it: with the same result, or a failure again.
+// But it is no fallback, and it may depend on any step before it. So it overtakes no step, and holds back only the steps
+// that had followed it, and new ones.
+
+// Reply is one that the history loses.
+type Reply struct {
+	*Mark
+	Decided *history.UpdateCompleted
+}
+
+// markReplies finds those that the code must claim. A refused update is not delivered again, a caller who has heard of
+// the end of the run knows nothing, and the callers of an original do not hear its fork.
+func (w *Plan) markReplies() {
+	copied := make(map[string]bool)
+	for _, e := range slices.Concat(w.Past.Rows[:w.Past.forkedIn]...) {
+		if u, ok := e.Body.(*history.UpdateRequested); ok {
+			copied[u.Request] = true
+		}
+	}
+	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
+		u, ok := e.Body.(*history.UpdateCompleted)
+		if !ok || e.ID == history.NoID || w.Past.Decisions[e.ID].refuses || IsUnanswered(u) || copied[u.Request] {
+			continue
+		}
+		line := &history.PlannedStep{Number: e.ID, Kind: history.StepReply, Name: u.Name, Before: history.WasCompleted}
+		if u.Failure != nil {
+			line.Before, line.Failure = history.WasFailed, ShownFailure(u.Failure)
+		}
+		w.Replies = append(w.Replies, Reply{&Mark{Step: line, InForce: true, rewind: w.identity(), woken: never}, u})
+	}
+}
+
+// IsUnanswered reports whether a reply only says that the code has given none.
+func IsUnanswered(u *history.UpdateCompleted) bool {
+	return u.Failure != nil && u.Failure.Type == history.FailureEnded
+}
+
+func (m *Mark) isReply() bool { return m.Step.Kind == history.StepReply }
+
+// maxLeading bounds [Claims].leading. A new step with a further name waits, so the run parks if a reply needs it.
+const maxLeading = 64
+
+// leadingNames returns [Claims].leading.
+func (w *Plan) leadingNames() (names []string) {
+	if len(w.Replies) == 0 {
+		return nil
+	}
+	last := w.Replies[len(w.Replies)-1].Step.Number
+	for _, s := range w.steps {
+		if s.number() < last && s.last().Row >= w.Cut && len(names) < maxLeading && !slices.Contains(names, s.name()) {
+			names = append(names, s.name())
+		}
+	}
+	return names
+}
+
+// OwesReplies reports whether any of this rewind are unclaimed.
+func (c *Claims) OwesReplies() bool { return len(c.replies) > 0 }
+
+// awaitsReply reports whether a step must wait for an unclaimed reply.
+func (c *Claims) awaitsReply(m *Mark) bool {
+	switch {
+	case !c.OwesReplies():
+		return false
+	case m.Again && c.Knows(m):
+		return c.base+int32(new(big.Int).SetBytes(c.replies).TrailingZeroBits()) < m.Step.Number
+	}
+	return !slices.Contains(c.leading, m.Step.Name)
+}
