@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"time"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -74,5 +75,17 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
 	what := c.changes(id, "let-fail", "let %q fail", id)
 	_, err := ask(ctx, c, what, reprisev1.NewParkedServiceClient, reprisev1.ParkedServiceClient.LetFail, &reprisev1.LetFailRequest{InstanceId: string(id)})
+	return err
+}
+
+// DismissChecks says that a person has dealt with the steps in [Instance].ToCheck, of an open or an ended run. Pass
+// [history.LastListed] of the steps that you have seen: those that were listed later stay. The zero time is [ErrInvalid].
+//
+// The earlier executions that were kept for these steps are deleted. If no step is left, retention treats the run like
+// any other. The call needs format level 7.
+func (c *Client) DismissChecks(ctx context.Context, id history.InstanceID, until time.Time) error {
+	what := c.changes(id, "dismiss", "dismiss steps to check of %q", id)
+	req := &reprisev1.DismissFailedSignalsRequest{InstanceId: string(id), Until: wire.FromTime(until), Checks: true}
+	_, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.DismissFailedSignals, req)
 	return err
 }

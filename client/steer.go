@@ -54,8 +54,9 @@ func AsNew(id history.InstanceID) RestartOption {
 // a parent. It returns the ID of the new instance when the start is committed. If the instance has
 // continued as new, the input is that of its last execution.
 //
-// The new instance replaces the old one, whose result and history are deleted; [AsNew] keeps the old
-// one. The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
+// The new instance replaces the old one, whose result is deleted. So is its history, unless it has
+// steps to check. [AsNew] keeps the old one.
+// The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
 func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...RestartOption) (history.InstanceID, error) {
 	req := &durabletask.RestartInstanceRequest{InstanceId: string(id)}

@@ -72,6 +72,11 @@ func (n *Node) DismissFailedSignals(ctx context.Context, req leader.DismissReque
 	if err := n.needsRolloutLevel("dismissing failed signals"); err != nil {
 		return err
 	}
+	if req.Checks {
+		if err := n.layouts.NeedsLevel(history.EditionLevel, "dismissing steps to check"); err != nil {
+			return err
+		}
+	}
 	_, err := route.Dismiss.Invoke(ctx, n.router, req)
 	return err
 }

@@ -152,6 +152,8 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planJob(ctx, v)
 	case v.Get("action") == string(history.RetryNow): // an entity may be held, too
 		return planRetry(ctx, v)
+	case v.Get("action") == "checked":
+		return planChecked(ctx, v)
 	case v.id().IsEntity():
 		return planEntity(ctx, v)
 	}

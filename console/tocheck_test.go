@@ -48,5 +48,15 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 		if s.must(err); !strings.Contains(fmt.Sprint(purge.Consequences), "are forgotten: the outcome of activity") {
 			t.Error(purge.Consequences)
 		}
+
+		_, err = s.client.Restart(t.Context(), "o1")
+		s.must(err)
+		s.expect(s.ask(approval, nil), http.StatusOK, "See its history")
+		s.expect(s.ask(approval, nil), http.StatusOK, "Idempotency key <code>shop/o1/")
+		early := s.dialog("id=o1&action=checked", "No longer listed: the outcome of activity")
+		time.Sleep(time.Minute)
+		s.expect(s.ask("act", early), http.StatusConflict, "has changed since you opened the page")
+		s.confirm(s.dialog("id=o1&action=checked", "No longer listed"), "o1")
+		s.dialog("id=o1&action=checked", "It has no steps to check.")
 	})
 }

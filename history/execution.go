@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// EarlierExecution is an execution that has continued as new, and whose history the task hub keeps. See
-// [HubSettings].KeepExecutions.
+// EarlierExecution is an execution that has continued as new or was replaced, and whose history is kept: because of
+// [HubSettings].KeepExecutions, or because it has a [StepToCheck].
 type EarlierExecution struct {
 	ID      ExecutionID `json:"executionId"`
 	Version string      `json:"version,omitempty"`

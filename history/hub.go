@@ -27,7 +27,7 @@ type HubSettings struct {
 	// fit the history.
 	ParkNondeterministic bool `json:"parkNondeterministic,omitempty"`
 	// KeepExecutions is how many earlier executions an instance keeps when it continues as new, up to
-	// [MaxKeepExecutions]. 0: their histories are deleted.
+	// [MaxKeepExecutions]. 0: their histories are deleted, unless they have a [StepToCheck].
 	KeepExecutions int `json:"keepExecutions,omitempty"`
 	// Canary has calls of its own. A change of the other settings ignores it.
 	Canary Canary `json:"canary,omitzero"`

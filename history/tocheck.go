@@ -3,11 +3,13 @@ package history
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// StepToCheck is a step whose effect a person must check, because the code could not settle it.
+// StepToCheck is a step whose effect a person must check, because the code could not settle it. In edition 2, the
+// history of its execution is kept until a person dismisses it with Client.DismissChecks.
 //
 // The status of an instance lists the oldest 20 steps that its code has reported, 20 that a forced end such as a
 // termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
@@ -27,8 +29,12 @@ type StepToCheck struct {
 	Cause  CheckCause `json:"cause,omitempty"`
 	// Execution is set if the step is from before the instance continued as new, or was restarted or rewound.
 	Execution ExecutionID `json:"executionId,omitempty"`
-	// More is only set in the last item of a list, alone: so many more are not listed.
+	// More is only set in the last item of a list, with only a Time: so many more are not listed.
 	More int64 `json:"more,omitempty"`
+	// Time is when the status began to list it. A step that is listed later has a later time.
+	Time time.Time `json:"time,omitzero" msgpack:",omitempty"`
+	// Key is the idempotency key of an activity. It is empty if the execution was rewound or forked before Time.
+	Key string `json:"key,omitempty" msgpack:",omitempty"`
 }
 
 // MaxToCheck is how many steps a list of an [Episode] names.
@@ -86,6 +92,16 @@ func DescribeSteps(steps []StepToCheck) string {
 	return strings.Join(texts, "; ")
 }
 
+// LastListed returns the newest Time of the steps. Dismiss them up to that time when you have checked them all.
+func LastListed(steps []StepToCheck) (last time.Time) {
+	for _, step := range steps {
+		if step.Time.After(last) {
+			last = step.Time
+		}
+	}
+	return last
+}
+
 // Bounded returns the step with texts that are short, and valid UTF-8.
 func (s StepToCheck) Bounded() StepToCheck {
 	fit := func(text string, bytes int) string { return strings.ToValidUTF8(Shorten(text, bytes), "?") }
@@ -94,10 +110,12 @@ func (s StepToCheck) Bounded() StepToCheck {
 }
 
 func (s *StepToCheck) fields(c *pack.Codec) {
-	c.Array(5)
+	c.Array(pack.Count(5, !s.Time.IsZero(), s.Key != ""), 5, 6, 7)
 	pack.Text(c, &s.Step)
 	pack.Number(c, &s.TaskID)
 	pack.Text(c, &s.Cause)
 	pack.Text(c, &s.Execution)
 	pack.Number(c, &s.More)
+	c.Time(&s.Time)
+	pack.Text(c, &s.Key)
 }

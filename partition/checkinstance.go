@@ -199,8 +199,8 @@ func (in *foundRows) checkOldExecutions(r Reader) error {
 		if err != nil {
 			return err
 		}
-		if end := (history.Episode{Decided: events}).Completion(); end == nil || end.Status != history.ContinuedAsNew {
-			in.bad("the history of the earlier execution %s does not continue as new", e.ID)
+		if end := (history.Episode{Decided: events}).Completion(); end == nil {
+			in.bad("the history of the earlier execution %s has no end", e.ID)
 		}
 		listed[e.record().StoredAs()] = true
 	}

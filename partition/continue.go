@@ -79,7 +79,8 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	if err := deletePending(s, a, r); err != nil {
 		return err
 	}
-	earlier, err := retireHistory(s, a, r, t)
+	toCheck := r.checksForNext()
+	earlier, err := retireHistory(s, a, r, t, toCheck)
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.EndingChildren = hasFormer
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear = r.FollowsUnclear
-	next.Restarts, next.checks = r.Restarts, r.checksForNext()
+	next.Restarts, next.checks = r.Restarts, toCheck
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it
 		next.Caller, next.Home = r.Caller, r.Home
 	}

@@ -10,11 +10,12 @@ import (
 
 // If the task hub keeps executions, a continue-as-new leaves the history where it is, adds the last episode, and lists
 // it in the record. Such a history never changes again, and shares no payload with another one. Only people read it.
+// In any task hub, the same is done for an execution with a step to check, also if another run replaces it.
 
 // maxEarlierBytes bounds the histories of an instance's earlier executions. The newest one stays whatever its size.
 const maxEarlierBytes = 128 << 20
 
-// Earlier is an execution that has continued as new, and whose history is still stored.
+// Earlier is an execution that has continued as new or was replaced, and whose history is still stored.
 type Earlier struct {
 	history.EarlierExecution
 	historyOf                  history.ExecutionID
@@ -43,20 +44,63 @@ func (r *Record) Of(e history.ExecutionID) *Record {
 }
 
 // retireHistory keeps or deletes the history of an execution that continues as new, and deletes the earlier ones that
-// are too many. It returns those that stay.
-func retireHistory(s Store, a Address, r *Record, t Turn) (stay []Earlier, err error) {
+// are too many. It returns those that stay. next are the steps to check of the next execution.
+func retireHistory(s Store, a Address, r *Record, t Turn, next *checks) (stay []Earlier, err error) {
 	stay = r.Earlier
-	if t.KeepExecutions == 0 || t.OnlyVersion { // that would store each input twice more
+	if t.KeepExecutions == 0 && !next.needs(r.Execution) || t.OnlyVersion { // that would store each input twice more
 		err = deleteHistory(s, a, r)
 	} else {
 		var last Earlier
 		last, err = closeHistory(s, a, r, t)
 		stay = append(slices.Clip(stay), last)
 	}
-	for err == nil && (len(stay) > t.KeepExecutions || len(stay) > 1 && earlierBytes(stay) > maxEarlierBytes) {
-		stay, err = stay[1:], deleteHistory(s, a, stay[0].record())
+	if err != nil {
+		return nil, err
 	}
-	return stay, err
+	return trimEarlier(s, a, stay, t.KeepExecutions, next, history.NextExecution(r.Execution))
+}
+
+// trimEarlier deletes all executions but the newest keep and those with steps to check. If the rest is too large, those
+// with steps go last. A caller can choose the ID of an execution, so one may be in the way of the present one.
+func trimEarlier(s Store, a Address, all []Earlier, keep int, c *checks, present history.ExecutionID) (stay []Earlier, err error) {
+	var gone []Earlier
+	for i, e := range all {
+		if (i >= len(all)-keep || c.needs(e.ID)) && e.record().StoredAs() != present {
+			stay = append(stay, e)
+		} else {
+			gone = append(gone, e)
+		}
+	}
+	for len(stay) > 1 && earlierBytes(stay) > maxEarlierBytes {
+		i := max(0, slices.IndexFunc(stay[:len(stay)-1], func(e Earlier) bool { return !c.needs(e.ID) }))
+		gone = append(gone, stay[i])
+		stay = slices.Delete(stay, i, i+1)
+	}
+	for _, e := range gone {
+		if err := deleteHistory(s, a, e.record()); err != nil {
+			return nil, err
+		}
+	}
+	return stay, nil
+}
+
+// ReplaceInstance is [DeleteInstance] for a run that the new record r replaces. r gets the executions whose steps to
+// check it has inherited.
+func ReplaceInstance(s Store, a Address, old, r *Record) (err error) {
+	if err := deleteAllButHistories(s, a, old); err != nil {
+		return err
+	}
+	r.Earlier, err = trimEarlier(s, a, old.histories(), 0, r.checks, r.Execution)
+	return err
+}
+
+// histories returns all stored executions of an ended run.
+func (r *Record) histories() []Earlier {
+	if r.Episodes == 0 {
+		return r.Earlier
+	}
+	shown := history.EarlierExecution{ID: r.Execution, Version: r.Version, Ended: r.Completed, Events: r.Events, Bytes: r.Bytes}
+	return append(slices.Clip(r.Earlier), Earlier{shown, r.HistoryOf, r.Episodes, r.Saved, r.SavedSent, nil})
 }
 
 // closeHistory records the episode in which an execution continues as new.

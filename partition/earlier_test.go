@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -117,7 +118,60 @@ func TestChoiceOfVersionIsNotKept(t *testing.T) {
 	g.r.Earlier = g.r.Earlier[1:]
 	must(t, writeRecord(g.s, anAddress, g.r))
 	found, err := g.check()
-	if text := fmt.Sprint(found); err != nil || !strings.Contains(text, "which is gone") || !strings.Contains(text, string(lost.ID)+" does not continue") {
+	if text := fmt.Sprint(found); err != nil || !strings.Contains(text, "which is gone") || !strings.Contains(text, string(lost.ID)+" has no end") {
 		t.Errorf("the check has found %v, %v", found, err)
+	}
+}
+
+// The execution with a step to check outlives continue-as-new and a replacing run. Nothing is left after the dismissal.
+func TestExecutionsWithStepsToCheck(t *testing.T) {
+	talk := history.Payload(words(rand.New(rand.NewPCG(1, 2)), 60<<10))
+	g := newAgent(t, new(PayloadCache), talk, call(talk))
+	name := func(listed time.Time) {
+		c := g.r.checks.value()
+		c.named, c.kept, c.lastNamed = []history.StepToCheck{{Step: "pay", Cause: history.OutcomeUnknown, Time: listed}}, true, listed
+		g.r.checks = &c
+	}
+	name(at(1))
+	first, want := g.r.Execution, []history.ExecutionID(nil)
+	check := func(r *Record) {
+		t.Helper()
+		var got []history.ExecutionID
+		for _, e := range r.Earlier {
+			got = append(got, e.ID)
+		}
+		if g.r = r; !slices.Equal(got, want) {
+			t.Fatalf("the earlier executions are %v, want %v", got, want)
+		}
+		if bad, err := g.check(); err != nil || len(bad) > 0 {
+			t.Fatal(bad, err)
+		}
+	}
+	stored, err := ReadInbox(g.s, anAddress)
+	must(t, err)
+	ended := func(status history.Status) Turn {
+		end := history.Event{ID: g.r.LastID + 1, Body: &history.ExecutionCompleted{Status: status}}
+		return Turn{Began: at(3), Messages: stored, Payloads: g.cache, Episode: history.Episode{Decided: []history.Event{end}, ToCheck: g.r.checks.named}}
+	}
+	apply(t, g.s, g.r, ended(history.ContinuedAsNew))
+	g.want, g.pending, want = nil, nil, []history.ExecutionID{first}
+	g.turn(nil, call(talk))
+	check(g.r)
+
+	name(at(2))
+	stored = nil
+	apply(t, g.s, g.r, ended(history.Completed))
+	started := &history.ExecutionStarted{Name: g.r.Name, ExecutionID: "ab"}
+	next := NewRecord(started, at(4))
+	next.Listing, next.NextMessage, next.Prepended, want = ToBeListed, g.r.NextMessage, g.r.Prepended, append(want, g.r.Execution)
+	next.InheritChecks(g.r)
+	must(t, ReplaceInstance(g.s, anAddress, g.r, next))
+	must(t, StoreMessages(g.s, anAddress, next, []*InboxMessage{{Event: arrivedEvent(at(4), started)}}))
+	check(next)
+
+	for _, until := range []time.Time{at(1), at(2)} {
+		must(t, DismissChecks(g.s, anAddress, next, until, 0))
+		want = want[1:]
+		check(next)
 	}
 }

@@ -176,6 +176,10 @@ func stored() map[string][2][]byte {
 		"kept-for-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
 			named: []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}}, kept: true,
 		}}).Encode()},
+		"dismissed-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
+			named:     []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.OutcomeUnknown, Time: at(2), Key: "default/order-1/00ff/2"}},
+			dismissed: []history.StepToCheck{{Step: "pay", TaskID: 1, Cause: history.OutcomeUnknown, Time: at(1)}},
+		}}).Encode()},
 		"ended-kept": {endedKey(anAddress, listed), []byte{1, 0, byte(history.Failed), 1}},
 		"to-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
 			earlier: []history.StepToCheck{{Step: "pay", TaskID: 1, Cause: history.OutcomeUnknown, Execution: "00ff"}, {More: 2}},

@@ -52,6 +52,10 @@ func disarmStart(s Store, a Address, r *Record) {
 // A new execution with the same ID may have written rows ahead. They stay if that execution
 // numbers its messages from this record's NextMessage on, or before its Prepended ones.
 func DeleteInstance(s Store, a Address, r *Record) error {
+	return ReplaceInstance(s, a, r, new(Record))
+}
+
+func deleteAllButHistories(s Store, a Address, r *Record) error {
 	if err := deletePending(s, a, r); err != nil {
 		return err
 	}
@@ -70,16 +74,8 @@ func DeleteInstance(s Store, a Address, r *Record) error {
 	if err := deleteStreams(s, a, r); err != nil {
 		return err
 	}
-	for _, e := range r.Earlier {
-		if err := deleteHistory(s, a, e.record()); err != nil {
-			return err
-		}
-	}
 	s.Delete(a.RecordKey())
-	if r.Episodes == 0 {
-		return nil
-	}
-	return deleteHistory(s, a, r)
+	return nil
 }
 
 // deletePending deletes the pending activities and timers of an execution, and its inbox.

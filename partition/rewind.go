@@ -103,6 +103,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.keepItems(); err != nil {
 		return fx, err
 	}
+	w.r.forgetDismissed()
 	w.keepChecks()
 	if err := w.shorten(); err != nil {
 		return fx, err

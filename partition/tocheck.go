@@ -15,7 +15,8 @@ import (
 // wait is the day on which a step was named last. So the counts tell the recent ones from the old ones.
 
 // A run with steps to check may be all that tells of a payment in doubt. So from edition 2 on, only a person deletes
-// them: retention passes over the run, and a run that replaces it inherits them. See [Record.KeptForCheck].
+// them: retention passes over the run, and a run that replaces it inherits them. See [Record.KeptForCheck] and
+// [DismissChecks].
 
 // checksShownDays is for how many days after that one the overview shows an instance.
 const checksShownDays = 7
@@ -27,8 +28,10 @@ type checks struct {
 	earlier []history.StepToCheck
 	// named and inForce are the ToCheck and InForce of the last [history.Episode] of the code.
 	named, inForce []history.StepToCheck
-	lastNamed      time.Time
-	listedDay      string // the target of the row; empty: there is none
+	// dismissed are steps that the code still names, and that a person has checked.
+	dismissed []history.StepToCheck
+	lastNamed time.Time
+	listedDay string // the target of the row; empty: there is none
 	// kept is set by a turn of edition 2. The edition of the record would not do: the next execution may end before
 	// it has one, or get an older one.
 	kept bool
@@ -54,7 +57,7 @@ func (x *rewoundCheck) fields(c *pack.Codec) {
 }
 
 func checksField(c *pack.Codec, v **checks) {
-	rows.NestedField(c, *v != nil, pack.Count(5, (*v).value().kept, len((*v).value().rewound) > 0), func() {
+	rows.NestedField(c, *v != nil, pack.Count(5, (*v).value().kept, len((*v).value().rewound) > 0, len((*v).value().dismissed) > 0), func() {
 		x := rows.OrNew(v)
 		rows.ValuesField(c, &x.earlier)
 		rows.ValuesField(c, &x.named)
@@ -63,7 +66,8 @@ func checksField(c *pack.Codec, v **checks) {
 		pack.Text(c, &x.listedDay)
 		c.Bool(&x.kept)
 		rows.ItemsField(c, &x.rewound, (*rewoundCheck).fields)
-	}, 6, 7)
+		rows.ValuesField(c, &x.dismissed)
+	}, 6, 7, 8)
 }
 
 // value returns a copy. c may be nil.
@@ -98,53 +102,59 @@ func (c *checks) rewoundSteps() (steps []history.StepToCheck) {
 	return steps
 }
 
-// KeptForCheck reports whether the run has ended with steps to check that must stay until a person purges it.
+// KeptForCheck reports whether the run has ended with steps to check that must stay until a person dismisses them or purges it.
 func (r *Record) KeptForCheck() bool {
-	return r.checks.value().kept && r.Status.Ended() && r.HeldSteps() > 0
+	return r.checks.value().kept && r.Status.Ended() && len(r.ToCheck()) > 0
 }
 
 // HeldSteps returns how many steps the record holds.
 func (r *Record) HeldSteps() int {
 	c := r.checks.value()
-	return len(c.earlier) + len(c.rewound) + len(c.named) + len(c.inForce)
+	return len(c.earlier) + len(c.rewound) + len(c.named) + len(c.inForce) + len(c.dismissed)
 }
 
 // joinSteps appends lists, and adds up their counts in one last item.
 func joinSteps(lists ...[]history.StepToCheck) (all []history.StepToCheck) {
-	var more int64
+	var rest history.StepToCheck
 	for _, steps := range lists {
 		for _, step := range steps {
-			if more += step.More; step.More == 0 {
+			if rest.More += step.More; step.More == 0 {
 				all = append(all, step)
+			} else if step.Time.After(rest.Time) {
+				rest.Time = step.Time
 			}
 		}
 	}
-	if more > 0 {
-		all = append(all, history.StepToCheck{More: more})
+	if rest.More > 0 {
+		all = append(all, rest)
 	}
 	return all
 }
 
 // noteChecks notes the steps that a turn names.
-func (r *Record) noteChecks(t Turn) {
+func (r *Record) noteChecks(s Reader, a Address, t Turn) (err error) {
 	if r.checks == nil && len(t.Episode.ToCheck)+len(t.Episode.InForce) == 0 {
-		return
+		return nil
 	}
 	c := r.checks.value()
 	c.kept = c.kept || cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided)) >= 2
-	if t.endsWithoutCode() && len(c.inForce) > 0 {
-		c.lastNamed = t.Began
+	if t.endsWithoutCode() {
+		c.inForce = slices.Clone(c.inForce)
+		for i := range c.inForce { // only now are they listed
+			c.inForce[i].Time, c.inForce[i].Key = time.Time{}, ""
+		}
+		err = c.stamp(s, a, r, t, c.inForce)
 	}
 	if !t.ByServer && !t.endsWithoutCode() {
-		if slices.ContainsFunc(t.Episode.ToCheck, func(step history.StepToCheck) bool { return !slices.Contains(c.named, step) }) {
-			c.lastNamed = t.Began
-		}
-		if c.named, c.inForce = t.Episode.ToCheck, t.Episode.InForce; t.Episode.Completion() != nil {
+		c.report(t.Episode.ToCheck)
+		err = c.stamp(s, a, r, t, c.named)
+		if c.inForce = t.Episode.InForce; t.Episode.Completion() != nil {
 			c.inForce = nil
 		}
 		c.settle(func(x rewoundCheck) bool { return x.claimed && endsWait(t, x.id) })
 	}
 	r.checks = &c
+	return err
 }
 
 // checksForNext returns what the next execution gets. The newest steps stay listed, so that those of an instance that
@@ -163,7 +173,7 @@ func (r *Record) asEarlier(steps []history.StepToCheck) []history.StepToCheck {
 		switch {
 		case step.More > 0:
 		case room == 0:
-			steps[i] = history.StepToCheck{More: 1}
+			steps[i] = history.StepToCheck{More: 1, Time: step.Time}
 		default:
 			steps[i].Execution, room = cmp.Or(step.Execution, r.Execution), room-1
 		}
@@ -224,7 +234,7 @@ func (w *rewinding) keepChecks() {
 		})
 	}
 	if more > 0 && len(c.rewound) > 0 {
-		c.rewound = append(c.rewound, rewoundCheck{step: &history.StepToCheck{More: more}})
+		c.rewound = append(c.rewound, rewoundCheck{step: &history.StepToCheck{More: more, Time: c.lastNamed}})
 	}
 	if len(redone) > 0 {
 		c.earlier = w.r.asEarlier(joinSteps(c.earlier, redone))

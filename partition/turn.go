@@ -118,7 +118,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	r.Worker, r.UntriedIn = cmp.Or(t.Episode.Worker, r.Worker), 0
 	noteRelease(r, t)
 	r.noteHome(&t.Episode)
-	r.noteChecks(t)
+	if err := r.noteChecks(s, a, t); err != nil {
+		return Effects{}, err
+	}
 	r.noteQuiet(&t)
 	r.limitRefusals(&t)
 	if err := r.noteReleaseNames(&t); err != nil {

@@ -54,6 +54,8 @@ type Facts struct {
 	ToCheck []history.StepToCheck
 	// KeptForCheck is set if it has ended, and retention leaves it because of its steps to check.
 	KeptForCheck bool
+	// Earlier are the executions before the present one whose histories are kept.
+	Earlier []history.EarlierExecution
 	// Release ran its orchestrator last, and OtherReleases did other work for it.
 	Release       string
 	OtherReleases []string
@@ -100,6 +102,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		if len(first.Causes) == 0 {
 			a := atRest(advisor{hub, id}, first)
 			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken))
+			a.Advice = append(a.Advice, advisor{hub, id}.onChecks(first)...)
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
@@ -139,6 +142,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			answer.Sentences = slices.Concat(answer.Sentences, aboutCancel(l, f), aboutChecks(l.Instance, f), aboutSkipped(l.Instance, f.Untaken), aboutReplaced(l.Instance, f.Untaken))
 		}
 		answer.noteSuspendedHolder(hub, t.last().Cause, w.seen)
+		answer.Advice = append(answer.Advice, advisor{hub, id}.onChecks(first)...)
 		return answer, nil
 	}
 }

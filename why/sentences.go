@@ -68,7 +68,7 @@ func aboutChecks(id history.InstanceID, f Facts) []string {
 	}
 	all := []string{fmt.Sprintf("Check what %s has done: %s.", id, history.DescribeSteps(steps))}
 	if f.KeptForCheck {
-		all = append(all, fmt.Sprintf("Retention keeps %s until you purge it. Do that when you have dealt with these steps.", id))
+		all = append(all, fmt.Sprintf("Retention keeps %s until you dismiss these steps.", id))
 	}
 	return all
 }

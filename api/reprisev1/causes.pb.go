@@ -502,8 +502,12 @@ type StepToCheck struct {
 	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
 	// execution_id is set if the step is from before the instance continued as new or was restarted.
 	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// more is only set in the last one, alone: so many more are not listed.
-	More          int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// more is only set in the last one, with only a time: so many more are not listed.
+	More int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// time is when the status began to list it. A step that is listed later has a later time.
+	Time *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time,proto3" json:"time,omitempty"`
+	// key is the idempotency key of an activity, if it is known.
+	Key           string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,6 +577,20 @@ func (x *StepToCheck) GetMore() int64 {
 	return 0
 }
 
+func (x *StepToCheck) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *StepToCheck) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -615,13 +633,15 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x04code\x18\x17 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x18 \x01(\tR\asubject\x12!\n" +
 	"\fneeds_person\x18\x19 \x01(\bR\vneedsPersonB\a\n" +
-	"\x05_task\"\x87\x01\n" +
+	"\x05_task\"\xc9\x01\n" +
 	"\vStepToCheck\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\x05R\x06taskId\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12!\n" +
 	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\x03R\x04more*\x80\x03\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more\x12.\n" +
+	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x10\n" +
+	"\x03key\x18\a \x01(\tR\x03key*\x80\x03\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_KIND_EVENT\x10\x01\x12\x14\n" +
@@ -673,11 +693,12 @@ var file_reprise_v1_causes_proto_depIdxs = []int32{
 	4, // 4: reprise.v1.Cause.began:type_name -> google.protobuf.Timestamp
 	5, // 5: reprise.v1.Cause.limiter:type_name -> reprise.v1.LimiterWait
 	6, // 6: reprise.v1.Cause.queue:type_name -> reprise.v1.QueuePosition
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	4, // 7: reprise.v1.StepToCheck.time:type_name -> google.protobuf.Timestamp
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_causes_proto_init() }

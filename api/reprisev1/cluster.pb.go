@@ -1506,7 +1506,7 @@ func (x *GetInstanceDetailResponse) GetKeptForCheck() bool {
 	return false
 }
 
-// EarlierExecution has continued as new.
+// EarlierExecution has continued as new, or was replaced.
 type EarlierExecution struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`

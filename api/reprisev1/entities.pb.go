@@ -343,7 +343,9 @@ type DismissFailedSignalsRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// until is required. Signals that have failed later stay.
-	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	// checks dismisses the steps to check of an orchestration instead. Those that were listed after until stay.
+	Checks        bool `protobuf:"varint,3,opt,name=checks,proto3" json:"checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +392,13 @@ func (x *DismissFailedSignalsRequest) GetUntil() *timestamppb.Timestamp {
 		return x.Until
 	}
 	return nil
+}
+
+func (x *DismissFailedSignalsRequest) GetChecks() bool {
+	if x != nil {
+		return x.Checks
+	}
+	return false
 }
 
 type DismissFailedSignalsResponse struct {
@@ -460,11 +469,12 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\vinput_bytes\x18\x05 \x01(\x03R\n" +
 	"inputBytes\x12D\n" +
 	"\afailure\x18\x06 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailureB\b\n" +
-	"\x06_input\"p\n" +
+	"\x06_input\"\x88\x01\n" +
 	"\x1bDismissFailedSignalsRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x1e\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
+	"\x06checks\x18\x03 \x01(\bR\x06checks\"\x1e\n" +
 	"\x1cDismissFailedSignalsResponse2\xa9\x02\n" +
 	"\rEntityService\x12K\n" +
 	"\n" +

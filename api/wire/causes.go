@@ -69,7 +69,10 @@ func Untaken(m []*reprisev1.Untaken) []history.Untaken {
 func FromStepsToCheck(steps []history.StepToCheck) []*reprisev1.StepToCheck {
 	var all []*reprisev1.StepToCheck
 	for _, s := range steps {
-		all = append(all, &reprisev1.StepToCheck{Step: s.Step, TaskId: s.TaskID, Cause: string(s.Cause), ExecutionId: string(s.Execution), More: s.More})
+		all = append(all, &reprisev1.StepToCheck{
+			Step: s.Step, TaskId: s.TaskID, Cause: string(s.Cause), ExecutionId: string(s.Execution), More: s.More,
+			Time: FromTime(s.Time), Key: s.Key,
+		})
 	}
 	return all
 }
@@ -80,6 +83,7 @@ func StepsToCheck(m []*reprisev1.StepToCheck) []history.StepToCheck {
 	for _, s := range m {
 		all = append(all, history.StepToCheck{
 			Step: s.GetStep(), TaskID: s.GetTaskId(), Cause: history.CheckCause(s.GetCause()), Execution: history.ExecutionID(s.GetExecutionId()), More: s.GetMore(),
+			Time: Time(s.GetTime()), Key: s.GetKey(),
 		})
 	}
 	return all

@@ -479,6 +479,8 @@ components:
               cause: {type: string}
               executionId: {type: string}
               more: {type: integer}
+              time: {type: string, format: date-time, description: When the status began to list it.}
+              key: {type: string, description: The idempotency key of an activity.}
         untaken:
           description: The oldest events and updates that the code has not taken. A last item with "more" counts the rest.
           type: array

@@ -76,12 +76,16 @@ func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.D
 	if !ok {
 		return nil, errNoOutcomes
 	}
-	ref, err := entityRef(ctx, m.GetInstanceId())
+	refOf, what := entityRef, "failed signals"
+	if m.GetChecks() {
+		refOf, what = instanceRef, "steps to check"
+	}
+	ref, err := refOf(ctx, m.GetInstanceId())
 	if err != nil {
 		return nil, err
 	}
-	if err := b.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil())}); err != nil {
-		return nil, fmt.Errorf("dismiss failed signals of %q: %w", ref.ID, err)
+	if err := b.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil()), Checks: m.GetChecks()}); err != nil {
+		return nil, fmt.Errorf("dismiss %s of %q: %w", what, ref.ID, err)
 	}
 	return &reprisev1.DismissFailedSignalsResponse{}, nil
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
@@ -320,6 +321,10 @@ func subjectOf(req, answer any) (about access.Subject) {
 		return about
 	case *durabletask.RewindInstanceRequest:
 		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), wire.Guard(m.GetGuard()))
+	case *reprisev1.DismissFailedSignalsRequest:
+		if m.GetChecks() {
+			about.Change = "checked-until=" + wire.Time(m.GetUntil()).UTC().Format(time.RFC3339Nano)
+		}
 	case *reprisev1.ForkInstanceRequest:
 		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), nil)
 	}

@@ -138,7 +138,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 			instances.StartCommand(p), instances.WaitCommand(p), instances.WatchCommand(p), instances.TailCommand(p), instances.StatusCommand(p), instances.WhyCommand(p), instances.StackCommand(p), instances.HistoryCommand(p), instances.TimelineCommand(p), instances.ReproCommand(p),
 			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), flow.ScheduleCommand(p),
 			instances.RaiseCommand(p), instances.QueryCommand(p), instances.UpdateCommand(p), instances.CancelCommand(p), instances.TerminateCommand(p),
-			instances.SuspendCommand(p), instances.ResumeCommand(p), instances.LetFailCommand(p), instances.RestartCommand(p), instances.RewindCommand(p), instances.ForkCommand(p), instances.PurgeCommand(p),
+			instances.SuspendCommand(p), instances.ResumeCommand(p), instances.LetFailCommand(p), instances.CheckedCommand(p), instances.RestartCommand(p), instances.RewindCommand(p), instances.ForkCommand(p), instances.PurgeCommand(p),
 		}},
 		{"Flow control:", []*cobra.Command{flow.QueueCommand(p), flow.LimiterCommand(p)}},
 		{"Stuck activities:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},

@@ -54,21 +54,30 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (p
 type DismissRequest struct {
 	Entity InstanceRef
 	Until  time.Time
+	// Checks dismisses the steps to check of an orchestration instead. It needs [history.EditionLevel].
+	Checks bool `msgpack:",omitempty"`
 }
 
 // DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
 func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {
-	if err := validateEntity(req.Entity, RequestIdentity{}); err != nil {
+	validate := validateEntity
+	if req.Checks {
+		validate = validateTarget
+	}
+	if err := validate(req.Entity, RequestIdentity{}); err != nil {
 		return err
 	}
 	if req.Until.IsZero() {
-		return fmt.Errorf("%w: the time is missing up to which failed signals are dismissed", ErrInvalid)
+		return fmt.Errorf("%w: the time is missing up to which to dismiss", ErrInvalid)
 	}
 	_, err := l.call(ctx, &request{instance: req.Entity, command: &req})
 	return err
 }
 
 func (r *DismissRequest) do(l *loop, q *request, in *loadedInstance) error {
+	if r.Checks {
+		return r.dismissChecks(l, q, in)
+	}
 	if err := partition.DismissFailedSignals(&l.state, in.addr, r.Until); err != nil {
 		return err
 	}

@@ -184,7 +184,7 @@ func (is *instances) removeReplaced(in *loadedInstance) error {
 	if in.replaced == nil {
 		return nil
 	}
-	if err := partition.DeleteInstance(&is.state, in.addr, in.replaced); err != nil {
+	if err := partition.ReplaceInstance(&is.state, in.addr, in.replaced, in.record); err != nil {
 		return err
 	}
 	in.record.InheritUntaken(in.replaced)

@@ -72,7 +72,7 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 					t.Fatalf("the steps to check are %v", in.ToCheck)
 				}
 				answer, err := w.nodes[by].Why(w.within(time.Minute), order)
-				if says := strings.Contains(fmt.Sprint(answer.Sentences), "Retention keeps order until you purge it"); err != nil || says != (edition == 2) {
+				if says := strings.Contains(fmt.Sprint(answer.Sentences), "Retention keeps order until you dismiss these steps"); err != nil || says != (edition == 2) {
 					t.Errorf("why says %q, %v", answer.Sentences, err)
 				}
 				if passOrder("first"); gone(order) != (edition < 2) {
@@ -113,6 +113,16 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 				if passOrder("third"); gone(order) {
 					t.Fatal("the next run is gone")
 				}
+				in := w.end(by, order)
+				if len(in.Earlier) != 1 || in.Earlier[0].ID != in.ToCheck[0].Execution {
+					t.Errorf("the steps are %+v, and the kept executions %+v", in.ToCheck, in.Earlier)
+				}
+				dismissed := terminated(startOf("booking", "dismissed", 4200))
+				time.Sleep(time.Minute) // retention passes over it
+				if err := w.nodes[by].DismissFailedSignals(w.within(time.Minute), leader.DismissRequest{Entity: dismissed.Ref, Until: dismissed.ToCheck[0].Time, Checks: true}); err != nil {
+					t.Fatal(err)
+				}
+				w.until("retention comes back to the dismissed run", func() bool { return gone(dismissed.Ref) })
 				if _, err := w.nodes[by].Purge(w.within(time.Minute), leader.PurgeRequest{Instance: order}, false); err != nil || !gone(order) {
 					t.Errorf("the purge by hand: %v", err)
 				}

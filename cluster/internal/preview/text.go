@@ -198,6 +198,8 @@ func (s *consequences) ofRestart(in leader.Instance, newID bool) {
 	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
 	s.add("All activities run again, also those that succeeded. They get new idempotency keys.")
 	switch {
+	case !newID && in.KeptForCheck:
+		s.add("The new instance replaces this one, and inherits its steps to check with their histories. The result is deleted.")
 	case !newID:
 		s.add("The new instance replaces this one, whose result and history are deleted.")
 	case in.Status.Ended():

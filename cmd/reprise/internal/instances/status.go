@@ -182,6 +182,14 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 		} else {
 			row("To check", "%s (#%d)", step, step.TaskID)
 		}
+		facts := "listed " + cli.ShownTime(step.Time)
+		if step.Execution != "" {
+			facts += ", execution " + string(step.Execution)
+		}
+		if step.Key != "" {
+			facts += ", idempotency key " + step.Key
+		}
+		row("", "%s", facts)
 	}
 	for _, tag := range slices.Sorted(maps.Keys(in.Tags)) {
 		row("Tag", "%s=%s", tag, in.Tags[tag])

@@ -1,0 +1,31 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// onChecks leads to the histories with the steps to check, and to their dismissal.
+func (a advisor) onChecks(f Facts) (all []Advice) {
+	if len(f.ToCheck) == 0 {
+		return nil
+	}
+	hasStep := func(e history.ExecutionID) bool {
+		return slices.ContainsFunc(f.ToCheck, func(s history.StepToCheck) bool { return s.More == 0 && s.Execution == e })
+	}
+	id := []string{string(a.id)}
+	for _, e := range f.Earlier {
+		if hasStep(e.ID) {
+			text := fmt.Sprintf("See the steps to check and their inputs in the execution that ended at %s", moment(e.Ended))
+			all = append(all, Advice{text, a.command("history", id, "--execution", string(e.ID))})
+		}
+	}
+	if hasStep("") {
+		all = append(all, Advice{"See the steps to check and their inputs", a.about("history")})
+	}
+	until := history.LastListed(f.ToCheck).UTC().Format(time.RFC3339Nano)
+	return append(all, Advice{"When you have dealt with these steps, dismiss them", a.command("checked", id, "--until", until)})
+}
