@@ -42,13 +42,14 @@ type EntityCode struct {
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
 	operations map[string]OperationHandler // by name in lower case
+	edition    int                         // of its registry
 }
 
 func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
-		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what), what: what,
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what), what: what, edition: r.edition,
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err
@@ -242,6 +243,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	r.bytes += len(result) + e.sentBytes
 	r.rewritten = r.rewritten || e.encoded
 	r.batch.KeepsWriter = r.info.Older && !r.rewritten
+	r.batch.KeepsEvents = r.code.edition >= 2 && len(r.batch.Decided) > 0
 	switch {
 	case e.deleted || e.state == nil:
 		r.value = nil

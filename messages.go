@@ -167,7 +167,7 @@ func (e Event[T]) Await(o *Orchestration) (T, error) { return e.Receive(o).Await
 
 // Send sends the event to an instance, which may be the sender itself. It is delivered
 // exactly once and in order, after the sender's decision is committed. An instance that
-// does not exist or has ended drops it, and a metric counts that. The error says that the
+// does not exist or has ended drops it; in edition 2, the task hub then lists it. The error says that the
 // name, the ID or the data is invalid, or that the scope is canceled.
 func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
 	sent, err := e.plain.sent(from, to, data)

@@ -19,9 +19,24 @@ import (
 // it earlier; the operation "delete" does not. The count of an entity includes older signals that are no longer
 // kept. It begins again when you dismiss them, or when none is left.
 func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
+	return allFailed(func(cursor string) ([]history.FailedSignal, string, error) {
+		return c.FailedSignalsPage(ctx, prefix, cursor)
+	})
+}
+
+// DroppedEvents is like [Client.FailedSignals] for the events that found no open run, if their sender or the ended run
+// has edition 2. Entity is the ID to which an event was sent, Operation its name, and Input its data. Nothing delivers
+// it later. It is kept for 7 days, unless you dismiss it or purge the ID. The call needs format level 7.
+func (c *Client) DroppedEvents(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
+	return allFailed(func(cursor string) ([]history.FailedSignal, string, error) {
+		return c.DroppedEventsPage(ctx, prefix, cursor)
+	})
+}
+
+func allFailed(pageAt func(cursor string) ([]history.FailedSignal, string, error)) iter.Seq2[history.FailedSignal, error] {
 	return func(yield func(history.FailedSignal, error) bool) {
 		for cursor := ""; ; {
-			page, next, err := c.FailedSignalsPage(ctx, prefix, cursor)
+			page, next, err := pageAt(cursor)
 			if err != nil {
 				yield(history.FailedSignal{}, err)
 				return
@@ -47,13 +62,35 @@ func (c *Client) FailedSignalsPage(ctx context.Context, prefix history.InstanceI
 	return wire.FailedSignals(m.GetSignals()), m.GetNext(), err
 }
 
+// DroppedEventsPage is like [Client.FailedSignalsPage] for [Client.DroppedEvents].
+func (c *Client) DroppedEventsPage(ctx context.Context, prefix history.InstanceID, cursor string) (events []history.FailedSignal, next string, err error) {
+	what := c.general("list", "list dropped events")
+	req := &reprisev1.ListFailedSignalsRequest{Prefix: string(prefix), Cursor: cursor, Events: true}
+	m, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.ListFailedSignals, req)
+	if events = wire.FailedSignals(m.GetSignals()); len(events) > 0 && events[0].Entity.IsEntity() {
+		return nil, "", fmt.Errorf("list dropped events: %w: the node is older than release 0.6", ErrNotSupported)
+	}
+	return events, m.GetNext(), err
+}
+
 // DismissFailedSignals deletes the signals of an entity that failed up to a time, so that they need nobody any more.
 // Pass the time of the newest one that you have seen: then later ones stay. The zero time is [ErrInvalid].
 func (c *Client) DismissFailedSignals(ctx context.Context, id history.InstanceID, until time.Time) error {
 	if err := history.ValidateEntityID(id); err != nil {
 		return fmt.Errorf("dismiss failed signals: %w: %w", ErrInvalid, err)
 	}
-	what := c.changes(id, "dismiss", "dismiss failed signals of %q", id)
+	return c.dismiss(ctx, c.changes(id, "dismiss", "dismiss failed signals of %q", id), id, until)
+}
+
+// DismissDroppedEvents is like [Client.DismissFailedSignals] for the [Client.DroppedEvents] of an ID.
+func (c *Client) DismissDroppedEvents(ctx context.Context, id history.InstanceID, until time.Time) error {
+	if err := history.ValidateOrchestrationID(id); err != nil {
+		return fmt.Errorf("dismiss dropped events: %w: %w", ErrInvalid, err)
+	}
+	return c.dismiss(ctx, c.changes(id, "dismiss", "dismiss dropped events for %q", id), id, until)
+}
+
+func (c *Client) dismiss(ctx context.Context, what call, id history.InstanceID, until time.Time) error {
 	req := &reprisev1.DismissFailedSignalsRequest{InstanceId: string(id), Until: wire.FromTime(until)}
 	_, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.DismissFailedSignals, req)
 	return err

@@ -17,6 +17,8 @@ type FailedSignalsQuery struct {
 	Prefix history.InstanceID
 	// Token is the one of the page before; empty for the first page.
 	Token string
+	// Events lists the dropped events instead. That needs format level 7.
+	Events bool
 }
 
 // FailedSignalsList is a page of the answer, by partition and entity. It has all kept signals of its entities, and
@@ -37,12 +39,17 @@ func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list Fa
 	if err := n.needsRolloutLevel("keeping failed signals"); err != nil {
 		return list, fmt.Errorf("they are only in the logs of the nodes: %w", err)
 	}
+	if q.Events {
+		if err := n.layouts.NeedsLevel(history.EditionLevel, "keeping dropped events"); err != nil {
+			return list, err
+		}
+	}
 	size := 0
 	for _, p := range n.layouts.Current().Partitions { // by ID
 		if p.ID < at.partition {
 			continue
 		}
-		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix}
+		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events}
 		if p.ID == at.partition {
 			req.After = at.after
 		}
@@ -66,7 +73,8 @@ func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list Fa
 	return list, nil
 }
 
-// DismissFailedSignals deletes the signals of an entity that failed up to a time. It returns when that is committed.
+// DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
+// of an orchestration. It returns when that is committed.
 // Errors: [ErrNeedsUpgrade], [ErrUnavailable], [leader.ErrInvalid].
 func (n *Node) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
 	if err := n.needsRolloutLevel("dismissing failed signals"); err != nil {

@@ -233,8 +233,13 @@ func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 	if err != nil || len(entities.Entities) > 0 || !n.hasNoQueues(ctx, hub) || !n.hasNoLimiters(ctx, hub) {
 		return false
 	}
-	failed, err := n.FailedSignals(ctx, FailedSignalsQuery{Hub: hub})
-	return errors.Is(err, ErrNeedsUpgrade) || err == nil && len(failed.Signals) == 0
+	for _, events := range []bool{false, true} {
+		failed, err := n.FailedSignals(ctx, FailedSignalsQuery{Hub: hub, Events: events})
+		if err != nil && !errors.Is(err, ErrNeedsUpgrade) || len(failed.Signals) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 const (

@@ -156,6 +156,8 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planChecked(ctx, v)
 	case v.id().IsEntity():
 		return planEntity(ctx, v)
+	case v.Get("action") == "dismiss":
+		return planDismissEvents(ctx, v)
 	}
 	return planInstance(ctx, v)
 }

@@ -3,8 +3,16 @@
 package console_test
 
 import (
+	"html"
 	"net/http"
+	"regexp"
 	"testing"
+	"testing/synctest"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/console"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 func TestFailedSignalsAndCalls(t *testing.T) {
@@ -26,6 +34,29 @@ func TestFailedSignalsAndCalls(t *testing.T) {
 		fail()
 		s.expect(s.ask("act", form), http.StatusConflict, "has changed")
 		s.confirm(s.dialog("id=@board@1&action=dismiss", "Deletes 2 failed signals"), "It has no state")
+		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "Nothing needs you")
+	})
+}
+
+func TestDroppedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, order, func(o *reprise.Orchestration, to string) (string, error) {
+			return "", goOn.Send(o, history.InstanceID(to), "<blink>")
+		})
+		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()
+		mux.Handle("/admin/flows/", console.New(c))
+		s := &site{t, c.InTaskHub("shop"), mux}
+		s.start("sender", `"nobody"`)
+		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "An event has found no open run")
+		list := s.ask("failed-signals?hub=shop&events=1", nil)
+		s.expect(list, http.StatusOK, "no run had the ID")
+		link := regexp.MustCompile(`act\?([^"]*)">Dismiss`).FindStringSubmatch(list.Body.String())
+		if link == nil {
+			t.Fatalf("no link dismisses the event:\n%s", list.Body)
+		}
+		s.expect(s.ask("act?hub=shop&id=nobody&action=dismiss&until=soon", nil), http.StatusBadRequest, "until")
+		s.confirm(s.dialog(html.UnescapeString(link[1]), "Deletes this event"), "No dropped events")
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "Nothing needs you")
 	})
 }

@@ -7,17 +7,18 @@ import (
 )
 
 // unseenIn returns [history.Episode].Unseen. The events of the episode have positions above since.
-func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, since int) (set history.Unseen) {
+func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, since int) history.Unseen {
 	if x.level < history.EditionLevel {
 		return nil
 	}
+	set := episode.Unseen
 	var behindEnd []arrival
 	if episode.Completion() != nil {
 		since, behindEnd = 0, x.eventsBehindEnd(arrived)
 	}
 	events, updates := x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since)
 	if startBytesOf(events, updates, behindEnd) == 0 {
-		return nil
+		return set
 	}
 	for newer := range behindEnd {
 		set.Add(false, newer)
@@ -27,6 +28,18 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 	}
 	for _, a := range updates {
 		set.Add(true, x.updates.arrivals.total-1-a.order())
+	}
+	return set
+}
+
+// unseenUpdates returns the updates that the server refuses if it ends the run before the next episode.
+func (x *Execution) unseenUpdates() (set history.Unseen) {
+	if x.edition < 2 || x.ended {
+		return nil
+	}
+	of := &x.updates.arrivals
+	for _, a := range x.unseenIf(of, func(a arrival) bool { return a.order() >= of.total-history.MaxUnseenUpdates }) {
+		set.Add(true, of.total-1-a.order())
 	}
 	return set
 }
@@ -60,15 +73,20 @@ func (x *Execution) countRecordedStarts(since int) {
 func (x *Execution) unseen(of *arrivals) []arrival { return x.unseenSince(of, 0) }
 
 // unseenSince returns those of them that are above a position.
-func (x *Execution) unseenSince(of *arrivals, position int) (left []arrival) {
-	for i := len(of.kept) - 1; i >= 0 && of.kept[i].position() > position; i-- {
+func (x *Execution) unseenSince(of *arrivals, position int) []arrival {
+	return x.unseenIf(of, func(a arrival) bool { return a.position() > position })
+}
+
+// unseenIf returns those of them that are recent. All that have come after a recent one must be recent, too.
+func (x *Execution) unseenIf(of *arrivals, recent func(arrival) bool) (left []arrival) {
+	for i := len(of.kept) - 1; i >= 0 && recent(of.kept[i]); i-- {
 		left = append(left, of.kept[i])
 	}
-	for i := len(of.unread) - 1; i >= 0 && of.unread[i].Position() > position; i-- {
+	for i := len(of.unread) - 1; i >= 0 && recent(of.unread[i].got); i-- {
 		left = append(left, of.unread[i].got)
 	}
 	for _, p := range x.settled {
-		if p.queue != nil && p.queue.arrivals == of && p.Position() > position {
+		if p.queue != nil && p.queue.arrivals == of && recent(p.got) {
 			left = append(left, p.got)
 		}
 	}

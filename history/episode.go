@@ -82,7 +82,8 @@ type Episode struct {
 	// NextLocal needs [EditionLevel].
 	NextLocal *NextLocal
 	// Unseen are the recorded events and updates that the code has not seen: those of this episode, and at the end
-	// all. It is empty if none of them can move on to the next run. It needs [EditionLevel].
+	// all. They are left out if none of them can move on to the next run. From edition 2 on, an episode before the end
+	// also has the unseen updates of earlier ones; see [MaxUnseenUpdates]. It needs [EditionLevel].
 	Unseen Unseen
 	// Backlog has the names with a large share of what Buffered counts, and then one entry without a name. It is empty
 	// while little waits. It needs [EditionLevel].

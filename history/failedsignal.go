@@ -4,6 +4,9 @@ import "time"
 
 // FailedSignal is a signal whose operation has failed. Nobody waits for the outcome of a signal, so the cluster
 // keeps the recent failures for people.
+//
+// It also describes a dropped event, which found no open run. Entity is then the ID to which it was sent, Operation its
+// name, and Input its data.
 type FailedSignal struct {
 	Entity    InstanceID
 	Operation string
@@ -26,3 +29,7 @@ const FailedSignalAge = 7 * 24 * time.Hour
 
 // TroubleSignal is the kind of a [Trouble] with failed signals. Its count is that of the signals.
 const TroubleSignal = "signal"
+
+// TroubleEvent is the kind of a [Trouble] with dropped events. Its count is that of the events, and its example is an ID
+// that may have no run.
+const TroubleEvent = "event"

@@ -76,6 +76,19 @@ func (u *Untaken) fields(c *pack.Codec) {
 // Unseen is a set of the events and updates in a history. It names each by how many newer ones of its kind there are.
 type Unseen []byte
 
+// MaxUnseenUpdates is how many of the newest updates [Episode].Unseen covers before the end.
+const MaxUnseenUpdates = 1000
+
+// Updates returns those of the set that are among the [MaxUnseenUpdates] newest updates.
+func (s Unseen) Updates() (updates Unseen) {
+	for newer := range min(4*len(s), MaxUnseenUpdates) {
+		if s.Has(true, newer) {
+			updates.Add(true, newer)
+		}
+	}
+	return updates
+}
+
 // Add adds an event or an update.
 func (s *Unseen) Add(update bool, newer int) {
 	if missing := newer/4 + 1 - len(*s); missing > 0 {

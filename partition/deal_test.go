@@ -318,6 +318,25 @@ func TestDealFailedSignals(t *testing.T) {
 	}
 }
 
+func TestDealDroppedEvents(t *testing.T) {
+	s, event := newMapStore(), []history.FailedSignal{{Operation: "paid", Time: at(1), Failure: &history.Failure{Message: "no run"}}}
+	in := func(partitions, i int) Address {
+		id := history.InstanceID(fmt.Sprint("order-", i))
+		return NewAddress(evenly(partitions)(history.SlotOf("default", id)), "default", id)
+	}
+	for i := range 20 {
+		if err := KeepFailedSignals(s, in(2, i), event); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dealt, _ := mustDeal(t, s, 2, 5)
+	for i := range 20 {
+		if kept, _, err := ReadFailedSignals(dealt, in(5, i)); err != nil || len(kept) != 1 {
+			t.Errorf("%s has %d events: %v", in(5, i), len(kept), err)
+		}
+	}
+}
+
 // A dealer cannot hold a count for each list, so the parts must add up.
 func TestDealManyLists(t *testing.T) {
 	s := newMapStore()

@@ -35,7 +35,7 @@ func (d *Dealer) dealFailed(key, value []byte) error {
 		if _, err := decodeFailedEntity(value); err != nil {
 			return err
 		}
-		to, err := d.heirOf(history.SlotOf(hub, history.InstanceID(rest[1:len(rest)-1])))
+		to, err := d.heirOf(slotInLog(hub, history.InstanceID(rest[1:len(rest)-1])))
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (d *Dealer) dealFailedSignal(hub history.TaskHub, number, value []byte) err
 	if err != nil {
 		return err
 	}
-	to, err := d.heirOf(history.SlotOf(hub, f.Entity))
+	to, err := d.heirOf(slotInLog(hub, f.Entity))
 	if err != nil {
 		return err
 	}

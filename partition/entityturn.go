@@ -68,7 +68,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 		}
 	}
 	for _, e := range t.Batch.Decided {
-		if err := decide(s, a, r, e, Turn{Began: t.Began}, &fx); err != nil {
+		if err := decide(s, a, r, e, Turn{Began: t.Began, keepsEvents: t.Batch.KeepsEvents}, &fx); err != nil {
 			return fx, err
 		}
 		r.LastID = e.ID

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -43,6 +44,23 @@ func failedPrefix(partition uint32, hub history.TaskHub) []byte {
 	return append(append(rows.TableKey(partition, TableFailedSignals, len(hub)+1), hub...), 0)
 }
 
+// Dropped events are kept like failed signals, but in a log of their own, so that they push no signal out. Its name is that
+// of the task hub with this ending, which no task hub has.
+const eventsLog = "/events"
+
+// logOf returns the name of the log for an entity or an orchestration.
+func logOf(a Address) history.TaskHub {
+	if a.ID.IsEntity() {
+		return a.Hub
+	}
+	return a.Hub + eventsLog
+}
+
+// slotInLog returns the slot of an ID that a log lists.
+func slotInLog(log history.TaskHub, id history.InstanceID) history.Slot {
+	return history.SlotOf(history.TaskHub(strings.TrimSuffix(string(log), eventsLog)), id)
+}
+
 func (l *failedLog) key(row byte) []byte { return append(slices.Clip(l.prefix), row) }
 
 func (l *failedLog) entityKey(id history.InstanceID) []byte {
@@ -55,7 +73,7 @@ func (l *failedLog) signalKey(number uint64) []byte {
 
 // readFailedOf reads the rows that change when an entity gets or loses a failed signal.
 func readFailedOf(r Reader, a Address) (*failedLog, *failedEntity, error) {
-	log, err := readFailedLog(r, a.Partition, a.Hub)
+	log, err := readFailedLog(r, a.Partition, logOf(a))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // Failed signals stand apart from the rows of their entity: an entity whose first signal fails has none. Each task
-// hub numbers its failed signals in a log. failedsignalrows.go has the rows.
+// hub numbers its failed signals in a log. failedsignalrows.go has the rows. For the ID of an orchestration, the same
+// functions deal with its dropped events; see [eventsLog].
 
 // When a bound is exceeded, the oldest signals go. The bounds of an entity are lower than those of the log, so that
 // one entity cannot push out the signals of all others.
@@ -45,7 +46,11 @@ func KeepFailedSignals(s Store, a Address, failed []history.FailedSignal) error 
 		log.bytes += int64(len(value))
 	}
 	last := failed[len(failed)-1]
-	of.last = detail(fmt.Sprintf("operation %q: %s", last.Operation, last.Failure.Text()))
+	what := "operation"
+	if !a.ID.IsEntity() {
+		what = "event"
+	}
+	of.last = detail(fmt.Sprintf("%s %q: %s", what, last.Operation, last.Failure.Text()))
 	for len(of.kept) > maxFailedOfEntity || of.bytes() > maxFailedBytesOfEntity {
 		log.dropOldestOf(s, of)
 	}
@@ -104,13 +109,18 @@ func dropFailedOf(s Store, a Address, goes func(keptSignal) bool) (bool, error) 
 	return true, nil
 }
 
-// DeleteFailedSignals deletes the failed signals of a task hub, and reports whether there were any.
-func DeleteFailedSignals(s Store, partition uint32, hub history.TaskHub) (bool, error) {
-	log, err := readFailedLog(s, partition, hub)
-	if err != nil || log.signals == 0 {
-		return false, err
+// DeleteFailedSignals deletes the failed signals and dropped events of a task hub, and reports whether there were any.
+func DeleteFailedSignals(s Store, partition uint32, hub history.TaskHub) (found bool, _ error) {
+	for _, name := range []history.TaskHub{hub, hub + eventsLog} {
+		log, err := readFailedLog(s, partition, name)
+		if err == nil && log.signals > 0 {
+			found, err = true, rows.DeleteAll(s, log.prefix, rows.PrefixEnd(log.prefix))
+		}
+		if err != nil {
+			return found, err
+		}
 	}
-	return true, rows.DeleteAll(s, log.prefix, rows.PrefixEnd(log.prefix))
+	return found, nil
 }
 
 // ExpireFailedSignals deletes some signals of a task hub that failed up to a time. It returns when the oldest of
@@ -134,14 +144,14 @@ func ExpireFailedSignals(s Store, partition uint32, hub history.TaskHub, until t
 }
 
 // NextHubWithFailedSignals returns the task hub after another one that has failed signals; "" if there is none.
-// The empty name comes before all.
+// The empty name comes before all. A log of dropped events counts as a task hub here, and for [ExpireFailedSignals].
 func NextHubWithFailedSignals(r Reader, partition uint32, after history.TaskHub) (history.TaskHub, error) {
 	return nextHub(r, partition, TableFailedSignals, after)
 }
 
 // HasFailedSignals reports whether signals of an entity are kept.
 func HasFailedSignals(r Reader, a Address) (bool, error) {
-	log := &failedLog{prefix: failedPrefix(a.Partition, a.Hub)}
+	log := &failedLog{prefix: failedPrefix(a.Partition, logOf(a))}
 	of, err := log.readEntity(r, a.ID)
 	return err == nil && len(of.kept) > 0, err
 }
@@ -149,7 +159,7 @@ func HasFailedSignals(r Reader, a Address) (bool, error) {
 // ReadFailedSignals returns the kept signals of an entity, the newest first. count includes those that were
 // deleted because of a bound. r must be a snapshot.
 func ReadFailedSignals(r Reader, a Address) (kept []history.FailedSignal, count int64, err error) {
-	log := &failedLog{prefix: failedPrefix(a.Partition, a.Hub)}
+	log := &failedLog{prefix: failedPrefix(a.Partition, logOf(a))}
 	of, err := log.readEntity(r, a.ID)
 	if err != nil {
 		return nil, 0, err
@@ -176,8 +186,25 @@ func ListFailedEntities(r Reader, partition uint32, hub history.TaskHub, prefix,
 	})
 }
 
-// findFailedSignals notes the failed signals, in one group for each name of an entity.
+// ListDroppedEvents is [ListFailedEntities] for the IDs that have dropped events.
+func ListDroppedEvents(r Reader, partition uint32, hub history.TaskHub, prefix, behind history.InstanceID, fn func(Address) (bool, error)) error {
+	return ListFailedEntities(r, partition, hub+eventsLog, prefix, behind, func(a Address) (bool, error) {
+		return fn(NewAddress(partition, hub, a.ID))
+	})
+}
+
+// findFailedSignals notes the failed signals, in one group for each name of an entity, and the dropped events in another.
 func (f *finder) findFailedSignals() error {
+	events := &failedLog{prefix: failedPrefix(f.Partition, f.Hub+eventsLog)}
+	err := events.scanEntities(f.state, "", "", func(id history.InstanceID, of *failedEntity) (bool, error) {
+		f.found.note(history.Trouble{
+			Kind: history.TroubleEvent, Title: "an event has found no open run", Detail: of.last, Count: of.count, Oldest: of.kept[0].time, Example: id,
+		})
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
 	log := &failedLog{prefix: failedPrefix(f.Partition, f.Hub)}
 	return log.scanEntities(f.state, "", "", func(id history.InstanceID, of *failedEntity) (bool, error) {
 		name, _ := id.Entity()

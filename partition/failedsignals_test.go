@@ -49,6 +49,21 @@ func (s failedStore) expect(a Address, kept int, count int64) []history.FailedSi
 	return all
 }
 
+func TestDroppedEventsPushNoSignalOut(t *testing.T) {
+	s, entity := failedStore{newMapStore(), t}, failedEntityAt("h", 0)
+	order := func(i int) Address { return NewAddress(7, "h", history.InstanceID(fmt.Sprint("order-", i))) }
+	s.fail(entity, at(0), 1, 1)
+	for i := range maxFailedInLog/maxFailedOfEntity + 1 {
+		s.fail(order(i), at(1), maxFailedOfEntity, 1)
+	}
+	s.expect(entity, 1, 1)
+	s.expect(order(0), 0, 0)
+	s.expect(order(1), maxFailedOfEntity, maxFailedOfEntity)
+	_, err := DeleteFailedSignals(s, 7, "h")
+	s.must(err)
+	s.expect(order(1), 0, 0)
+}
+
 func TestFailedSignalsAreBounded(t *testing.T) {
 	s := failedStore{newMapStore(), t}
 	quiet, noisy, other := failedEntityAt("h", "quiet"), failedEntityAt("h", "noisy"), failedEntityAt("other", 0)

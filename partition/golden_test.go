@@ -188,6 +188,8 @@ func stored() map[string][2][]byte {
 		}}).Encode()},
 		"home":        {anAddress.RecordKey(), (&Record{Name: "order", Home: "v2"}).Encode()},
 		"taken-until": {anAddress.RecordKey(), (&Record{Name: "order", rewoundUpdates: at(1)}).Encode()},
+		"unseen":      {anAddress.RecordKey(), (&Record{Name: "order", unseenUpdates: history.Unseen{0x10}}).Encode()},
+		"outbox-kept": {rows.PieceKey(outboxKey(7, 9, 258), 0), rows.PieceValue(1, (&OutboxMessage{Hub: "default", To: "order-1", Event: event(&history.EventRaised{Name: "paid"}), KeepDropped: true}).Encode())},
 		"quiet":       {anAddress.RecordKey(), (&Record{Name: "order", Quiet: true}).Encode()},
 		"call-home":   {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Options: &history.TaskOptions{Home: "v2"}}).Encode()},
 		"named":       {anAddress.RecordKey(), (&Record{Name: "order", Release: "v2", OtherReleases: []string{"v1"}}).Encode()},

@@ -174,6 +174,9 @@ type Record struct {
 	// rewoundUpdates is when the newest update was sent that the code may have taken before a rewind; see
 	// refusedupdates.go. It stays when the run continues as new, and needs format level 7.
 	rewoundUpdates time.Time
+	// unseenUpdates are the updates in the history that the code has not taken. After the end, they are those that the
+	// server has refused. They need edition 2.
+	unseenUpdates history.Unseen
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
@@ -196,7 +199,7 @@ func (r *Record) Encode() []byte {
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
-			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero()))
+			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -316,6 +319,7 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Text(c, &r.Home)
 	c.Bool(&r.Quiet)
 	c.Time(&r.rewoundUpdates)
+	pack.Binary(c, &r.unseenUpdates)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

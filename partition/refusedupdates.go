@@ -11,6 +11,8 @@ import (
 // From edition 2 on, an update that fails before the code has taken it is refused, even if the history has it. Its caller
 // learns that it had no effect, and may send it again. So no rewind may deliver it.
 //
+// If the code ends the run, its replies say which updates these are. If the server ends it, the record does.
+//
 // The code does not know what it had taken before a rewind. The record therefore has a time up to which that may be so.
 
 // limitRefusals turns the refusal of an update that the code may have taken before a rewind into a plain failure.
@@ -39,6 +41,70 @@ func recordDecidedReply(s Store, a Address, r *Record, e history.Event, fx *Effe
 		fx.Replied = append(fx.Replied, reply)
 	}
 	return RecordReply(s, a, r.keyForm(), r.StartedAs(), reply, note.Refuses)
+}
+
+// noteUnseenUpdates keeps the updates that the code has not taken in a turn, or refuses them if the turn ends the run
+// without the code. The record must not count the turn yet.
+func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error {
+	if !t.endsWithoutCode() {
+		if t.Episode.Completion() != nil {
+			r.unseenUpdates = nil
+		} else if !t.ByServer && t.edition(r) >= 2 {
+			r.unseenUpdates = t.Episode.Unseen.Updates()
+		}
+		return nil
+	}
+	search, left, newer := unseenSearch{set: r.unseenUpdates}, r.unseenUpdates.Len(), 0
+	r.unseenUpdates = nil
+	visit := func(e history.Event, unseen bool) error {
+		u, ok := e.Body.(*history.UpdateRequested)
+		if !ok {
+			return nil
+		}
+		if newer++; !unseen {
+			return nil
+		}
+		refusal, err := RefuseUntaken(s, a, r, t, u)
+		if refusal != nil {
+			fx.Refused = append(fx.Refused, refusal)
+			r.unseenUpdates.Add(true, newer-1)
+		}
+		return err
+	}
+	for _, m := range slices.Backward(t.Messages) {
+		if err := visit(m.Event, true); err != nil {
+			return err
+		}
+	}
+	brief := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
+	for episode := r.Episodes - 1; episode >= 0 && left > 0; episode-- {
+		events, err := brief.Episode(s, episode)
+		if err != nil {
+			return fmt.Errorf("read the untaken updates of %s: %w", a, err)
+		}
+		for _, e := range slices.Backward(events) {
+			unseen := search.finds(e)
+			if unseen {
+				left--
+			}
+			if err := visit(e, unseen); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// RefuseUntaken remembers the refusal of an update that no recorded turn has taken, and returns it. t ends the run. It
+// returns nil before edition 2, and if the code may have taken the update before a rewind or in a turn that was given up.
+func RefuseUntaken(s Store, a Address, r *Record, t Turn, u *history.UpdateRequested) (*history.UpdateCompleted, error) {
+	if r.Edition < 2 && !r.EditionUnknown || !u.Sent.After(r.rewoundUpdates) || len(t.Strays) > 0 {
+		return nil, nil
+	}
+	refusal := &history.UpdateCompleted{Request: u.Request, Sent: u.Sent, Name: u.Name, Failure: &history.Failure{
+		Type: history.FailureEnded, Message: fmt.Sprintf("the orchestration ended before it took update %q", u.Name), NonRetriable: true,
+	}}
+	return refusal, RecordReply(s, a, r.keyForm(), r.StartedAs(), refusal, true)
 }
 
 // refusals finds the refused updates of a history. It must get all events in their order.
@@ -90,6 +156,11 @@ func (w *rewinding) findRefusals() (lost []history.UpdateNumber, _ error) {
 			} else {
 				lost = append(lost, numbers...)
 			}
+		}
+	}
+	for n, u := range w.refusals.updates {
+		if w.r.Status.Ended() && w.r.unseenUpdates.Has(true, len(w.refusals.updates)-1-n) && !w.isRefused(u) {
+			w.refusals.refused[u], lost = true, append(lost, history.UpdateNumber(n))
 		}
 	}
 	slices.Sort(lost)

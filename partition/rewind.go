@@ -179,7 +179,7 @@ func (w *rewinding) shorten() error {
 	if !r.Deadline.IsZero() {
 		r.Deadline = r.Deadline.Add(w.pause)
 	}
-	r.Buffered, r.BufferedBytes, r.Untaken = 0, 0, nil
+	r.Buffered, r.BufferedBytes, r.Untaken, r.unseenUpdates = 0, 0, nil, nil
 	r.measure(w.Past.Rows[:w.Cut])
 	r.recallLooks(w.Past.Rows[:w.Cut])
 	r.setHistorySize(w.sizes[w.Cut])

@@ -10,19 +10,21 @@ import (
 // An orchestration starts a run and sends it an event with one message: the start, with the event in its note. For an
 // open run, the two change places, because the start is still needed if the run ends first; see nextrun.go.
 
-// sendEvent carries out the decision to send an event.
-func sendEvent(s Store, a Address, r *Record, e history.Event, fx *Effects) error {
+// sendEvent carries out the decision to send an event. keep is [OutboxMessage].KeepDropped.
+func sendEvent(s Store, a Address, r *Record, e history.Event, keep bool, fx *Effects) error {
 	sent := e.Body.(*history.EventSent)
 	raised := &history.EventRaised{Name: sent.Name, Input: sent.Input, Trace: sent.Trace, Tags: sent.Tags}
 	child, err := StartOfEvent(e)
 	if child == nil {
 		fx.Sent = append(fx.Sent, messageTo(a, r, sent.Instance, "", raised))
+		fx.Sent[len(fx.Sent)-1].KeepDropped = keep
 		return err
 	}
 	if err := startChild(s, a, r, history.Event{ID: e.ID, Body: child}, r.Episodes, fx); err != nil {
 		return err
 	}
-	fx.Sent[len(fx.Sent)-1].Event.Extra = history.Note{With: raised}.Extra()
+	start := &fx.Sent[len(fx.Sent)-1]
+	start.Event.Extra, start.KeepDropped = history.Note{With: raised}.Extra(), keep
 	return nil
 }
 

@@ -48,8 +48,14 @@ type Turn struct {
 	// NotesQuiet is set from that level on, if the code of the episode lacks recorded steps.
 	NotesQuiet bool
 
-	choices *history.Guard     // set if an operator has decided since the last turn
-	items   []history.ItemSpan // see [history.Note].Published
+	choices     *history.Guard     // set if an operator has decided since the last turn
+	items       []history.ItemSpan // see [history.Note].Published
+	keepsEvents bool               // that of the [history.Batch] of an entity
+}
+
+// edition returns that of the run, also in its first turn.
+func (t Turn) edition(r *Record) int {
+	return cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided[:min(len(t.Episode.Decided), 1)]))
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -164,6 +170,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	}
 
 	if err := takeMessages(s, a, r, t.Messages); err != nil {
+		return fx, err
+	}
+	if err := noteUnseenUpdates(s, a, r, t, &fx); err != nil {
 		return fx, err
 	}
 	unpark(s, a, r)
@@ -315,7 +324,7 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		}
 		return cancelChild(s, a, r, body.TaskID, t.Waiting, fx)
 	case *history.EventSent:
-		return sendEvent(s, a, r, e, fx)
+		return sendEvent(s, a, r, e, t.keepsEvents || t.edition(r) >= 2, fx)
 	case *history.UpdateCompleted:
 		return recordDecidedReply(s, a, r, e, fx)
 	case *history.EntityOperationSignaled:

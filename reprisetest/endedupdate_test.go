@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,6 +21,8 @@ import (
 var (
 	cashboxCode = reprise.NewOrchestrator[reprise.None, int]("cashbox")
 	cashboxPay  = reprise.NewUpdate[int, int]("pay")
+	// cashboxShop has a cashbox as its child, so that a rewind can bring that back after a termination.
+	cashboxShop = reprise.NewOrchestrator[reprise.None, int]("cashbox.shop")
 	// cashboxOpen takes two seconds, and fails while the cashbox is broken.
 	cashboxOpen = reprise.NewActivity[string, reprise.None]("cashbox.open")
 )
@@ -32,6 +35,13 @@ type cashbox struct {
 }
 
 func startCashbox(t *testing.T, start starter, edition int, code func(*reprise.Orchestration) (int, error)) *cashbox {
+	x := newCashbox(t, start, edition, code)
+	_, err := client.Run(t.Context(), x.Client(), cashboxCode, reprise.None{}, client.WithID("t"))
+	succeeds(t, err)
+	return x
+}
+
+func newCashbox(t *testing.T, start starter, edition int, code func(*reprise.Orchestration) (int, error)) *cashbox {
 	x, r := &cashbox{t: t}, reprise.NewRegistry(reprise.Edition(edition))
 	x.broken.Store("a")
 	reprise.Bind(r, cashboxOpen, func(_ context.Context, in string) (_ reprise.None, err error) {
@@ -44,9 +54,10 @@ func startCashbox(t *testing.T, start starter, edition int, code func(*reprise.O
 		cashboxPay.Check(o, func(int) error { return nil })
 		return code(o)
 	})
+	reprise.Bind(r, cashboxShop, func(o *reprise.Orchestration, _ reprise.None) (int, error) {
+		return cashboxCode.Call(o, reprise.None{}, reprise.ChildID("t"))
+	})
 	x.site = start(t, r, reprisetest.Keep())
-	_, err := client.Run(t.Context(), x.Client(), cashboxCode, reprise.None{}, client.WithID("t"))
-	succeeds(t, err)
 	return x
 }
 
@@ -280,5 +291,98 @@ func TestRewindOfAnEarlierEditionDeliversAnUntakenUpdate(t *testing.T) {
 		wantUnclear(t, x.pay(id, 5))
 		x.rewind("")
 		x.holds(5)
+	})
+}
+
+// terminateWithPayments starts a shop, sends its cashbox some payments one after the other, terminates the cashbox, and
+// rewinds the shop. It returns the errors of the payments.
+func (x *cashbox) terminateWithPayments(before func(), id string, amounts ...int) []error {
+	c, ctx := x.Client(), x.t.Context()
+	x.broken.Store("")
+	_, err := client.Run(ctx, c, cashboxShop, reprise.None{}, client.WithID("shop"))
+	succeeds(x.t, err)
+	time.Sleep(time.Second) // simulated; the cashbox begins
+	before()
+	errs := make([]error, len(amounts))
+	var payments sync.WaitGroup
+	for i, amount := range amounts {
+		payments.Go(func() { errs[i] = x.pay(paymentID(id, amount), amount) })
+		time.Sleep(2 * time.Second) // simulated; it arrives
+	}
+	x.Crash()               // the next leader has only what is stored
+	time.Sleep(time.Minute) // simulated; the callers ask again
+	succeeds(x.t, c.Terminate(ctx, "t", nil))
+	payments.Wait()
+	_, err = c.Wait(ctx, "shop")
+	succeeds(x.t, err, c.Rewind(ctx, "shop", ""))
+	return errs
+}
+
+func paymentID(id string, amount int) string {
+	if id == "" {
+		return ""
+	}
+	return fmt.Sprint(id, amount)
+}
+
+// takeOneThenSleep takes one payment, and the others after an hour.
+func takeOneThenSleep(o *reprise.Orchestration) (int, error) {
+	u, err := cashboxPay.Receive(o).Await(o)
+	if err = errors.Join(err, o.Sleep(time.Hour)); err != nil {
+		return 0, err
+	}
+	u.Reply(u.In, nil)
+	sum, err := takePayments(o)
+	return u.In + sum, err
+}
+
+func TestTerminationRefusesTheUntakenUpdates(t *testing.T) {
+	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+		x := newCashbox(t, start, 2, takeOneThenSleep)
+		errs := x.terminateWithPayments(func() {}, id, 1, 10, 100)
+		wantUnclear(t, errs[0])
+		wantKinds(t, errs[1], client.ErrNotTaken)
+		wantKinds(t, errs[2], client.ErrNotTaken)
+		succeeds(t, x.pay(paymentID(id, 10), 10))
+		x.killCode()
+		x.holds(11)
+	})
+}
+
+func TestTerminationRefusesAStoredUpdate(t *testing.T) {
+	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+		x := newCashbox(t, start, 2, takeOneThenSleep)
+		errs := x.terminateWithPayments(func() { succeeds(t, x.Client().Suspend(t.Context(), "t", "")) }, id, 10)
+		wantKinds(t, errs[0], client.ErrNotTaken)
+		succeeds(t, x.pay(paymentID(id, 10), 10))
+		x.holds(10)
+	})
+}
+
+func TestTerminationInAnEarlierEditionRefusesNoUpdate(t *testing.T) {
+	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+		x := newCashbox(t, start, 1, takeOneThenSleep)
+		for _, err := range x.terminateWithPayments(func() {}, id, 1, 10) {
+			wantUnclear(t, err)
+		}
+		x.holds(11)
+	})
+}
+
+// The turn that the termination gives up has taken the update, and has acted on it.
+func TestTerminationInALocalActivityRefusesNoUpdate(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+			slept := o.Sleep(3 * time.Second)
+			_, taken := cashboxPay.Receive(o).Await(o)
+			_, err := cashboxOpen.Call(o, "b", reprise.Local())
+			return 0, errors.Join(slept, taken, err)
+		})
+		paid := make(chan error, 1)
+		go func() { paid <- x.pay("", 5) }()
+		time.Sleep(4 * time.Second) // simulated; the activity runs
+		succeeds(t, x.Client().Terminate(t.Context(), "t", nil))
+		wantUnclear(t, <-paid)
+		time.Sleep(2 * time.Second) // simulated; the activity returns
 	})
 }

@@ -387,30 +387,3 @@ func sendAtRandom(ctx context.Context, c *client.Client, random *rand.Rand, text
 	}
 	return err
 }
-
-func TestEventOfAnOrchestrationAfterTheEndIsListed(t *testing.T) {
-	for edition := range 3 {
-		bothWays(t, func(t *testing.T, start starter) {
-			r, sender := talks(edition), reprise.NewOrchestrator[string, reprise.None]("talk.late")
-			reprise.Bind(r, sender, reprise.NoOutput(func(o *reprise.Orchestration, text string) error { return talkSay.Send(o, "t", text) }))
-			n := start(t, r)
-			c := n.Client()
-			talk, err := client.Run(t.Context(), c, talkCode, "-", client.WithID("t"))
-			if err == nil {
-				_, err = talk.Result(t.Context())
-			}
-			const senders = 4 // so that some are in another partition
-			for range senders {
-				_, sendErr := client.Run(t.Context(), c, sender, "paid")
-				err = errors.Join(err, sendErr)
-			}
-			time.Sleep(time.Second) // simulated; the events arrive
-			n.Crash()
-			time.Sleep(time.Minute) // in which they may be sent again
-			in, statusErr := c.Status(t.Context(), "t")
-			if err := errors.Join(err, statusErr); err != nil || len(in.Untaken) != edition/2*senders || edition == 2 && in.Untaken[0].Name != "say" {
-				t.Errorf("edition %d: %+v are untaken, %v", edition, in.Untaken, err)
-			}
-		})
-	}
-}

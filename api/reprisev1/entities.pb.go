@@ -151,7 +151,10 @@ type ListFailedSignalsRequest struct {
 	// prefix is how the IDs of the entities begin. Empty: all.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// cursor is next of the page before; empty for the first page.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// events lists the dropped events instead, which found no open run. Their operation is the name of the event.
+	// prefix is then how the IDs of orchestrations begin. Nodes before release 0.6 ignore it.
+	Events        bool `protobuf:"varint,3,opt,name=events,proto3" json:"events,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +201,13 @@ func (x *ListFailedSignalsRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *ListFailedSignalsRequest) GetEvents() bool {
+	if x != nil {
+		return x.Events
+	}
+	return false
 }
 
 type ListFailedSignalsResponse struct {
@@ -340,8 +350,9 @@ func (x *FailedSignal) GetFailure() *durabletask.TaskFailureDetails {
 }
 
 type DismissFailedSignalsRequest struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// instance_id is that of an entity, or of an orchestration for its dropped events.
+	InstanceId string `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// until is required. Signals that have failed later stay.
 	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
 	// checks dismisses the steps to check of an orchestration instead. Those that were listed after until stay.
@@ -453,10 +464,11 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\x12CallEntityResponse\x12\x1b\n" +
 	"\x06result\x18\x01 \x01(\fH\x00R\x06result\x88\x01\x01\x12D\n" +
 	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailureB\t\n" +
-	"\a_result\"J\n" +
+	"\a_result\"b\n" +
 	"\x18ListFailedSignalsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"c\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x16\n" +
+	"\x06events\x18\x03 \x01(\bR\x06events\"c\n" +
 	"\x19ListFailedSignalsResponse\x122\n" +
 	"\asignals\x18\x01 \x03(\v2\x18.reprise.v1.FailedSignalR\asignals\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"\x89\x02\n" +

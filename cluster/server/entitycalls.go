@@ -53,7 +53,7 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	return &reprisev1.CallEntityResponse{Result: r.Result, Failure: wire.FromFailure(r.Failure)}, nil
 }
 
-// ListFailedSignals returns a page of the failed signals.
+// ListFailedSignals returns a page of the failed signals, or of the dropped events.
 func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.ListFailedSignalsRequest) (*reprisev1.ListFailedSignalsResponse, error) {
 	b, ok := s.backend.(outcomeBackend)
 	if !ok {
@@ -63,14 +63,18 @@ func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.List
 	if err != nil {
 		return nil, err
 	}
-	list, err := b.FailedSignals(ctx, cluster.FailedSignalsQuery{Hub: hub, Prefix: entityPrefix(m.GetPrefix()), Token: m.GetCursor()})
+	q := cluster.FailedSignalsQuery{Hub: hub, Prefix: entityPrefix(m.GetPrefix()), Token: m.GetCursor(), Events: m.GetEvents()}
+	if q.Events {
+		q.Prefix = history.InstanceID(m.GetPrefix())
+	}
+	list, err := b.FailedSignals(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	return &reprisev1.ListFailedSignalsResponse{Signals: wire.FromFailedSignals(list.Signals), Next: list.Token}, nil
 }
 
-// DismissFailedSignals deletes failed signals of an entity.
+// DismissFailedSignals deletes failed signals of an entity, or dropped events for an orchestration.
 func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.DismissFailedSignalsRequest) (*reprisev1.DismissFailedSignalsResponse, error) {
 	b, ok := s.backend.(outcomeBackend)
 	if !ok {
@@ -79,6 +83,8 @@ func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.D
 	refOf, what := entityRef, "failed signals"
 	if m.GetChecks() {
 		refOf, what = instanceRef, "steps to check"
+	} else if !history.InstanceID(m.GetInstanceId()).IsEntity() {
+		refOf, what = instanceRef, "dropped events"
 	}
 	ref, err := refOf(ctx, m.GetInstanceId())
 	if err != nil {

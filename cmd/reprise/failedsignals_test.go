@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +38,14 @@ func (outcomeBackend) CallEntity(ctx context.Context, r leader.CallRequest) (his
 	return history.OperationResult{Result: r.Input}, nil
 }
 
-func (outcomeBackend) FailedSignals(context.Context, cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error) {
+func (outcomeBackend) FailedSignals(_ context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error) {
+	if q.Events {
+		events := slices.Clone(twoFailedSignals)
+		events[0].Entity, events[1].Entity = "Order-1", "Order-10"
+		return cluster.FailedSignalsList{Signals: slices.DeleteFunc(events, func(f history.FailedSignal) bool {
+			return !strings.HasPrefix(string(f.Entity), string(q.Prefix))
+		})}, nil
+	}
 	return cluster.FailedSignalsList{Signals: twoFailedSignals}, nil
 }
 
@@ -83,17 +91,28 @@ func TestCallAndFailedSignalCommands(t *testing.T) {
 		{"dismiss @counter@a --prefix @", 2, "", "not both"},
 		{"dismiss @counter@a", 0, "dismissed 2\n", ""},
 		{"dismiss --prefix @", 0, "dismissed 2\n", ""},
+		{"failed-signals --events", 0, "Order-10", ""},
+		{"failed-signals --events --prefix Order -o json", 0, `"instanceId":"Order-1","name":"add"`, ""},
+		{"dismiss --events", 2, "", "want"},
+		{"dismiss --events @counter@a", 2, "", "@counter@a"},
+		{"dismiss --events Order-1", 0, "dismissed 1\n", ""},
+		{"dismiss --events --prefix @", 0, "dismissed 2\n", ""},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout, c.stdout) || !strings.Contains(got.stderr, c.stderr) {
 			t.Errorf("%s: %+v, want %+v", c.args, got, c)
 		}
 	}
-	if len(b.dismissed) != 2 {
-		t.Fatalf("%d requests to dismiss, want 2", len(b.dismissed))
+	if len(b.dismissed) != 5 {
+		t.Fatalf("%d requests to dismiss, want 5", len(b.dismissed))
 	}
 	for range 2 {
 		if r := <-b.dismissed; r.Entity.ID != "@counter@a" || !r.Until.Equal(twoFailedSignals[0].Time) {
 			t.Errorf("dismissed %+v", r)
+		}
+	}
+	for _, id := range []history.InstanceID{"Order-1", "Order-1", "Order-10"} {
+		if r := <-b.dismissed; r.Entity.ID != id {
+			t.Errorf("dismissed %+v, want the events for %s", r, id)
 		}
 	}
 }

@@ -37,6 +37,7 @@ type OperationsAnswer struct {
 	Decided []byte
 
 	KeepsWriter bool `msgpack:",omitempty"`
+	KeepsEvents bool `msgpack:",omitempty"`
 	// Fit repeats that of the request. Without it, a leader of release 0.5 takes the host for one that ignores it.
 	Fit history.Fit `msgpack:",omitempty"`
 	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
@@ -111,7 +112,7 @@ func answerOf(b history.Batch) OperationsAnswer {
 			results[i].Body = &history.EntityOperationFailed{Failure: r.Failure}
 		}
 	}
-	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided), KeepsWriter: b.KeepsWriter}
+	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided), KeepsWriter: b.KeepsWriter, KeepsEvents: b.KeepsEvents}
 }
 
 func (a OperationsAnswer) batch() (history.Batch, error) {
@@ -123,7 +124,7 @@ func (a OperationsAnswer) batch() (history.Batch, error) {
 	if err != nil {
 		return history.Batch{}, fmt.Errorf("decode what operations sent: %w", err)
 	}
-	b := history.Batch{State: a.State, Decided: decided, KeepsWriter: a.KeepsWriter}
+	b := history.Batch{State: a.State, Decided: decided, KeepsWriter: a.KeepsWriter, KeepsEvents: a.KeepsEvents}
 	for _, e := range results {
 		switch r := e.Body.(type) {
 		case *history.EntityOperationCompleted:

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -17,7 +18,8 @@ type delivery struct {
 	lanes     *lanes
 	answers   *answers
 
-	queueOwners *queueOwners
+	queueOwners   *queueOwners
+	failedSignals *failedSignals
 
 	nextMismatchLog time.Duration // by the loop's uptime
 	nextKeptLog     time.Duration // likewise
@@ -43,7 +45,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		if note, err := m.Event.Note(); err != nil {
 			return err
 		} else if note.With != nil {
-			return dl.deliverWithStart(in, body, note.With, m)
+			return dl.deliverWithStart(in, sent, body, note.With, m)
 		}
 		return dl.deliverPlainStart(in, body, m)
 	case *history.ExecutionRewound:
@@ -63,7 +65,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	case *history.SagaAbove:
 		return dl.deliverSagaAbove(in, sent, *body, m)
 	case *history.EventRaised:
-		return dl.deliverEvent(in, m)
+		return dl.deliverOrDrop(in, sent, m)
 	case *history.SubOrchestrationInstanceCompleted:
 		return dl.deliverEnd(in, sent, body.TaskID, m)
 	case *history.SubOrchestrationInstanceFailed:
@@ -129,16 +131,27 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	return dl.instances.post(in, m)
 }
 
-// deliverEvent gives an instance an event from another orchestration. Such an event cannot be
+// deliverOrDrop delivers an event, or drops it if no run is open. Its sender gets no error, so it is kept for people if
+// the sender or the ended run has edition 2.
+func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
+	if in.record != nil && !in.record.Status.Ended() {
+		return dl.deliverEvent(in, m)
+	}
+	dl.stats.DroppedEvents++
+	if !sent.KeepDropped && (in.record == nil || in.record.Edition < 2) {
+		dl.discard(m)
+		return nil
+	}
+	if err := dl.failedSignals.keepEvent(in, strconv.Quote(string(sent.From)), m.Event.Body.(*history.EventRaised)); err != nil {
+		return err
+	}
+	dl.discardRecorded(m)
+	return nil
+}
+
+// deliverEvent gives an open run an event from another orchestration. Such an event cannot be
 // refused, so an instance that never takes its events fails before they fill the partition.
 func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
-	if in.record == nil || in.record.Status.Ended() {
-		dl.stats.DroppedEvents++
-		if in.record != nil && in.record.Edition >= 2 {
-			return dl.listLate(in, m)
-		}
-		return dl.instances.post(in, m)
-	}
 	untakenNow := ""
 	if in.record.Buffered+int64(untaken(in)) >= int64(dl.cfg.Limits.FullEvents) {
 		untakenNow = fmt.Sprintf("%d events", dl.cfg.Limits.FullEvents)
@@ -253,15 +266,6 @@ func (dl *delivery) replyWith(answer partition.OutboxMessage, m *message) error 
 	}
 	dl.discardRecorded(m)
 	return nil
-}
-
-// listLate drops an event for a run that has ended, and shows it as untaken, because its sender gets no error. Its data
-// is not kept for a rewind: a sender that is rewound, too, may send it again.
-func (dl *delivery) listLate(in *loadedInstance, m *message) error {
-	u, _ := history.UntakenOf(m.Event) // true for any event
-	in.record.AddUntaken(u)
-	dl.discardRecorded(m)
-	return partition.SaveRecord(&dl.state, in.addr, in.record)
 }
 
 // discardRecorded drops a message whose effects are in the open entry.

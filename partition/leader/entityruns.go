@@ -122,6 +122,7 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	} else if j.batch.KeepsWriter {
 		j.batch.Writer = in.record.Writer
 	}
+	j.batch.KeepsEvents = j.batch.KeepsEvents && es.cfg.atLevel(history.EditionLevel)
 	if err := es.waits.noteDrop(in, j); err != nil {
 		return err
 	}

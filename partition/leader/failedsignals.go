@@ -15,6 +15,8 @@ type FailedSignalsRequest struct {
 	Hub       history.TaskHub
 	Prefix    history.InstanceID // of the IDs; empty: all
 	After     history.InstanceID // Next of the page before; empty: the first page
+	// Events lists the dropped events instead. It needs [history.EditionLevel].
+	Events bool `msgpack:",omitempty"`
 }
 
 // FailedSignalsPage has all kept signals of some entities; those of one entity the newest first.
@@ -32,8 +34,11 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (p
 		return page, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
-		bytes := 0
-		return partition.ListFailedEntities(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(a partition.Address) (bool, error) {
+		bytes, list := 0, partition.ListFailedEntities
+		if req.Events {
+			list = partition.ListDroppedEvents
+		}
+		return list(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(a partition.Address) (bool, error) {
 			if n := len(page.Signals); n >= failedPerPage || bytes >= maxPageBytes {
 				page.Next = page.Signals[n-1].Entity
 				return false, nil
@@ -49,8 +54,8 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (p
 	return page, err
 }
 
-// DismissRequest deletes the signals of an entity that failed up to a time. A second copy changes nothing, so it
-// has no identity.
+// DismissRequest deletes the signals of an entity that failed up to a time, or the dropped events for the ID of an
+// orchestration. A second copy changes nothing, so it has no identity.
 type DismissRequest struct {
 	Entity InstanceRef
 	Until  time.Time
@@ -60,7 +65,7 @@ type DismissRequest struct {
 
 // DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
 func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {
-	validate := validateEntity
+	validate := validateAny
 	if req.Checks {
 		validate = validateTarget
 	}
@@ -113,6 +118,24 @@ func (fs *failedSignals) record(in *loadedInstance, j *job) error {
 	}
 	fs.noteKept(fs.now)
 	return partition.KeepFailedSignals(&fs.state, in.addr, failed)
+}
+
+// keepEvent adds an event that has found no open run to the open entry. from names its sender.
+func (fs *failedSignals) keepEvent(in *loadedInstance, from string, event *history.EventRaised) error {
+	why := &history.Failure{Message: from + " sent it, but no run had the ID", NonRetriable: true}
+	if in.record != nil {
+		why.Type, why.Message = history.FailureEnded, fmt.Sprintf("%s sent it, but the run had ended as %s", from, in.record.Status)
+	}
+	fs.noteKept(fs.now)
+	return partition.KeepFailedSignals(&fs.state, in.addr, []history.FailedSignal{{Operation: event.Name, Time: fs.now, Input: event.Input, Failure: why}})
+}
+
+// purge deletes what is kept for an ID, and reports whether there was any. It mostly needs no read.
+func (fs *failedSignals) purge(in *loadedInstance) (bool, error) {
+	if fs.done && fs.oldest.IsZero() {
+		return false, nil
+	}
+	return partition.PurgeFailedSignals(&fs.state, in.addr)
 }
 
 func (fs *failedSignals) noteKept(failed time.Time) {
@@ -172,10 +195,10 @@ func (d *hubDeletion) deleteFailedSignals(hub history.TaskHub) (int, error) {
 	return 1, err
 }
 
-// purgeWithoutRecord answers the purge of an instance that has no record. An entity may still have failed signals.
+// purgeWithoutRecord answers the purge of an instance that has no record. It may still have failed signals or dropped events.
 func (r *PurgeRequest) purgeWithoutRecord(l *loop, q *request, in *loadedInstance) error {
-	if in.entity != nil && r.IsChild(nil) {
-		found, err := partition.PurgeFailedSignals(&l.state, in.addr)
+	if r.IsChild(nil) {
+		found, err := l.failedSignals.purge(in)
 		if err != nil {
 			return err
 		}

@@ -95,7 +95,7 @@ func newLoop(cfg Config) *loop {
 	b.state.activityDeleted = l.activities.activityDeleted
 	l.timers = timers{base: b, instances: &l.instances, entities: &l.entities, activities: &l.activities, limit: cfg.Limits.Timers}
 	l.lanes = lanes{base: b, instances: &l.instances, delivery: &l.delivery}
-	l.delivery = delivery{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, lanes: &l.lanes, answers: &l.answers}
+	l.delivery = delivery{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, lanes: &l.lanes, answers: &l.answers, failedSignals: &l.failedSignals}
 	l.queueOwners, l.delivery.queueOwners = queueOwners{base: b, lanes: &l.lanes}, &l.queueOwners
 	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[InstanceRef]*fullEntity)}
 	l.answers = answers{base: b, replies: &l.readers.replies, pending: make(map[requestKey]bool)}

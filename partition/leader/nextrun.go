@@ -10,7 +10,7 @@ import (
 
 // deliverWithStart gives an event of another orchestration to the open run, or to a new one. m has the start,
 // which replaces only a completed run: others may have accepted events that they have not handled.
-func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.ExecutionStarted, event history.Body, m *message) error {
+func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxMessage, started *history.ExecutionStarted, event history.Body, m *message) error {
 	spared := in.record != nil && in.record.Status.Ended() && in.record.Status != history.Completed
 	if spared || in.record != nil && !partition.MayReplace(in.record, started) {
 		dl.noteMismatch(in, started.Name)
@@ -22,7 +22,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.Execut
 			m.Event.Extra = note.Extra()
 		}
 		if !spared {
-			return dl.deliverEvent(in, m)
+			return dl.deliverOrDrop(in, sent, m)
 		}
 		return dl.deliverOrKeep(in, m)
 	}
@@ -38,7 +38,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.Execut
 // deliverOrKeep delivers an event that has come with a start. A run that has ended, as by a refusal of its queue, keeps
 // it as untaken.
 func (dl *delivery) deliverOrKeep(in *loadedInstance, m *message) error {
-	if in.record == nil || !in.record.Status.Ended() {
+	if !in.record.Status.Ended() {
 		return dl.deliverEvent(in, m)
 	}
 	if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
@@ -135,8 +135,8 @@ func (dl *delivery) passUpdate(in *loadedInstance, m *message, answer partition.
 var withdrawn = &history.Failure{}
 
 // withdrawUpdate is called for a message whose run has ended without it. If it is a stored update that may go to
-// another run, its request is decided again.
-func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
+// another run, its request is decided again. Another one is refused, while the entry has room for that.
+func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *message) error {
 	u, ok := m.Event.Body.(*history.UpdateRequested)
 	if !ok || m.Number == 0 || m.passed {
 		return nil
@@ -144,8 +144,17 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
 	again, err := partition.WithdrawUpdate(&ep.state, in.addr, u, ep.now.Add(maxAheadOfClock))
 	if again {
 		ep.tellReply(in, &history.UpdateCompleted{Request: u.Request, Failure: withdrawn}, true)
-	} else if err == nil { // no rewind brings it back, but a repetition then can
-		err = partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 	}
-	return err
+	if again || err != nil {
+		return err
+	}
+	if ep.state.open.size() < 2*refusalBytes {
+		if refusal, err := partition.RefuseUntaken(&ep.state, in.addr, in.record, t, u); err != nil {
+			return err
+		} else if refusal != nil {
+			ep.tellReply(in, refusal, true)
+		}
+	}
+	// No rewind brings it back, but a repetition then can.
+	return partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 }

@@ -34,11 +34,7 @@ func (r *PurgeRequest) IsChild(parent *history.ParentInstance) bool {
 // If an entity is parked because no code can decode its state, and is not locked, Purge deletes only the
 // state. The operations that wait run afterwards.
 func (l *Leader) Purge(ctx context.Context, req PurgeRequest) (int64, error) {
-	validate := validateTarget
-	if req.Instance.ID.IsEntity() {
-		validate = validateEntity
-	}
-	if err := validate(req.Instance, req.Identity); err != nil {
+	if err := validateAny(req.Instance, req.Identity); err != nil {
 		return 0, err
 	}
 	o, err := l.await(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
@@ -71,6 +67,11 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if in.entity == nil && !in.record.Status.Ended() || in.entity != nil && inUse(in) {
 		l.answers.concludePurge(q, 0, ErrNotEnded)
 		return nil
+	}
+	if in.entity == nil { // retention leaves its dropped events
+		if _, err := l.failedSignals.purge(in); err != nil {
+			return err
+		}
 	}
 	if err := l.instances.purge(in); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if waiting := in.messages; len(fx.Dropped) > 0 {
 		for _, i := range fx.Dropped {
 			if waiting[i] != nil {
-				if err := ep.withdrawUpdate(in, waiting[i]); err != nil {
+				if err := ep.withdrawUpdate(in, t, waiting[i]); err != nil {
 					return fx, err
 				}
 				ep.delivery.discard(waiting[i])

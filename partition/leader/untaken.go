@@ -110,6 +110,11 @@ func (is *instances) noteLate(in *loadedInstance, q *request) error {
 	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) || !is.cfg.atLevel(history.EffectsLevel) {
 		return nil
 	}
+	if !r.RefuseEnded && q.orStart == nil && in.record.Edition >= 2 { // nobody else has its data
+		if err := is.delivery.failedSignals.keepEvent(in, "a client", &history.EventRaised{Name: r.Name, Input: r.Data}); err != nil {
+			return err
+		}
+	}
 	is.stats.UntakenEvents++
 	in.record.AddUntaken(history.Untaken{Name: r.Name, Arrived: is.now, Bytes: len(r.Data)})
 	return partition.SaveRecord(&is.state, in.addr, in.record)

@@ -51,6 +51,14 @@ func validateEntity(ref InstanceRef, id RequestIdentity) error {
 	return validateCommon(ref, id)
 }
 
+// validateAny checks a request that may be for an orchestration or an entity.
+func validateAny(ref InstanceRef, id RequestIdentity) error {
+	if ref.ID.IsEntity() {
+		return validateEntity(ref, id)
+	}
+	return validateTarget(ref, id)
+}
+
 // validateCommon checks what all requests have in common, those to entities included.
 func validateCommon(ref InstanceRef, id RequestIdentity) error {
 	if err := history.ValidateTaskHub(ref.Hub); err != nil {

@@ -236,8 +236,12 @@ func (j judge) chat() {
 		case s.err != nil && s.by == ByOutbox: // the status shows it, too, until its run is replaced
 			unsure = append(unsure, s.Path)
 		case n == 1 || s.err != nil || end.Status != history.Completed && end.seen[s.Path] != nil:
-		case noReceiver.excuses(!s.answered() && (s.Do == Raise || !j.program.reopens())):
-			unsure = append(unsure, s.Path)
+		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no open run
+			if s.purged || noReceiver.excuses(!slices.Contains(j.met, Edition2)) {
+				unsure = append(unsure, s.Path)
+			} else {
+				missing = append(missing, s.Path)
+			}
 		case staysUntaken.excuses(saves && s.Do == Raise):
 			if s.purged { // that status may be gone
 				unsure = append(unsure, s.Path)
@@ -254,7 +258,7 @@ func (j judge) chat() {
 			}
 		}
 	}
-	shown := 0
+	shown := j.dropped
 	for _, u := range end.Untaken {
 		if !u.Update && u.Bytes > 0 {
 			shown++
@@ -263,6 +267,6 @@ func (j judge) chat() {
 		}
 	}
 	if shown < len(missing) || shown > len(missing)+len(unsure) || owed && end.Status == history.Completed {
-		j.complain(messageCountsOnce, "%s is %v with %d untaken events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
+		j.complain(messageCountsOnce, "%s is %v with %d untaken or dropped events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
 	}
 }

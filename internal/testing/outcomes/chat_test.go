@@ -19,6 +19,7 @@ func TestTheExcusesOfASavingChatAreNarrow(t *testing.T) {
 	}{
 		"an event is purged":                     {sending{Step: step(Raise), purged: true}, nil, false},
 		"an event is lost after the purge":       {sending{Step: step(Raise)}, nil, true},
+		"an event of another run is lost":        {sending{Step: step(Raise), by: ByParent}, nil, true},
 		"a failed update acts after the rewind":  {ended, []int{1}, true},
 		"a failed update acts before the rewind": {ended, []int{0}, true},
 		"a failed update acts twice":             {ended, []int{1, 1}, true},

@@ -118,8 +118,9 @@ type evidence struct {
 	undosShown int // in the history of the root, after a repair
 
 	// Only scenes have the rest.
-	sent []sending
-	read [2][]client.Item[receipt] // what each reader of the stream has
+	sent    []sending
+	dropped int                       // the events for a chat that the task hub lists
+	read    [2][]client.Item[receipt] // what each reader of the stream has
 }
 
 // run is what callers are told about an instance.
@@ -161,7 +162,7 @@ func (o *order) gather(e *evidence) bool {
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
 	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder(nil)
-	problem := errors.Join(o.readAccount(e), o.readHistory(e))
+	problem := errors.Join(o.readAccount(e), o.readHistory(e), o.countDropped(e))
 	before := e.runs
 	e.runs = map[reprise.InstanceID]run{}
 	for _, id := range ids {
@@ -218,6 +219,21 @@ func readFinal[T any](o *order, id reprise.InstanceID, s reprise.Stream[T], into
 		}
 	}
 	return err
+}
+
+func (o *order) countDropped(e *evidence) error {
+	if e.dropped = 0; o.program.Scene != Chat {
+		return nil
+	}
+	for f, err := range o.client.DroppedEvents(o.ctx, e.root) {
+		if err != nil {
+			return err
+		}
+		if f.Entity == e.root {
+			e.dropped++
+		}
+	}
+	return nil
 }
 
 func (o *order) readHistory(e *evidence) error {

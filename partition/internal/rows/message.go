@@ -21,6 +21,8 @@ type OutboxMessage struct {
 	// Cut is the sender's cut number when the message was written.
 	Cut   uint64
 	Event history.Event
+	// KeepDropped is set if code of edition 2 sends an event. It is kept for people if it finds no open run.
+	KeepDropped bool
 
 	again bool // not stored
 }
@@ -37,7 +39,7 @@ func (m *OutboxMessage) Slot() history.Slot { return history.SlotOf(m.Hub, m.To)
 // Encode returns the form that is stored and sent.
 func (m *OutboxMessage) Encode() []byte {
 	event := history.EncodeEvents([]history.Event{m.Event})
-	c := pack.NewRecord(len(event)+len(m.Hub)+len(m.From)+len(m.To)+128, 7)
+	c := pack.NewRecord(len(event)+len(m.Hub)+len(m.From)+len(m.To)+128, pack.Count(7, m.KeepDropped))
 	m.fields(c, &event)
 	return c.W.Bytes()
 }
@@ -67,6 +69,7 @@ func (m *OutboxMessage) fields(c *pack.Codec, event *[]byte) {
 	pack.Text(c, &m.ToExecution)
 	pack.Number(c, &m.Cut)
 	pack.Binary(c, event)
+	c.Bool(&m.KeepDropped)
 }
 
 // DecodeEvent reads the stored form of exactly one event.

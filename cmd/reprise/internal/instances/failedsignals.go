@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"iter"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -22,26 +24,37 @@ import (
 func FailedSignalsCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	var prefix string
+	var events bool
 	cmd := &cobra.Command{
 		Use:   "failed-signals",
 		Short: "List the signals whose operations have failed",
 		Long: `List the recent signals whose operations have failed, with their inputs and errors. They
 are kept for 7 days, at most 100 of one entity. "reprise dismiss" deletes them earlier.
-With -o json, each line is a signal, with up to 128 KiB of its input.`,
-		Example: "  reprise failed-signals\n  reprise failed-signals --prefix @account@ -o json",
+With -o json, each line is a signal, with up to 128 KiB of its input.
+
+With --events, it lists the events that found no open run instead. Those are kept if their
+sender or the ended run has edition 2.`,
+		Example: "  reprise failed-signals\n  reprise failed-signals --prefix @account@ -o json\n  reprise failed-signals --events",
 		Args:    cobra.NoArgs,
 	}
 	t.Flags(cmd)
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only those of entities whose ID begins with this `PREFIX`, such as @account@")
+	cmd.Flags().BoolVar(&events, "events", false, "list dropped events instead; --prefix then selects IDs of orchestrations")
 	settings.MarkFilters(cmd.Flags(), "prefix")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
-		if t.Output != "json" {
-			cli.Printf(w, "ENTITY\t%s", failedSignalTitles)
+		list, titles := c.FailedSignals, "ENTITY\t"+failedSignalTitles
+		if events {
+			list, titles = c.DroppedEvents, "ID\tDROPPED\tEVENT\tDATA\tREASON\n"
 		}
-		for f, err := range c.FailedSignals(ctx, history.InstanceID(prefix)) {
+		if t.Output != "json" {
+			cli.Printf(w, "%s", titles)
+		}
+		for f, err := range list(ctx, history.InstanceID(prefix)) {
 			switch {
 			case err != nil:
+			case t.Output == "json" && events:
+				err = p.PrintJSONLine(droppedEventForm{string(f.Entity), f.Operation, f.Time, cli.AsJSON(f.Input), f.InputBytes, f.InputIsCut(), f.Failure.Text()})
 			case t.Output == "json":
 				err = p.PrintJSONLine(failedSignalJSON(f))
 			default:
@@ -60,14 +73,22 @@ With -o json, each line is a signal, with up to 128 KiB of its input.`,
 func DismissCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	var prefix string
+	var events bool
 	cmd := &cobra.Command{
 		Use:   "dismiss [ENTITY]",
 		Short: "Delete failed signals that you have dealt with",
 		Long: `Delete the failed signals of an entity, or of all entities with a prefix, with their inputs.
-Then "reprise now" does not show them any more. The entities do not change.`,
-		Example: "  reprise dismiss @account@alice\n  reprise dismiss --prefix @account@",
+Then "reprise now" does not show them any more. The entities do not change.
+
+With --events, it deletes dropped events instead: those for the ID of an orchestration, or for
+all IDs with a prefix.`,
+		Example: "  reprise dismiss @account@alice\n  reprise dismiss --prefix @account@\n  reprise dismiss --events order-7",
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
+			case prefix == "" && events && len(args) != 1:
+				return fmt.Errorf("want the ID of one orchestration or --prefix, got %d arguments", len(args))
+			case prefix == "" && events:
+				return history.ValidateOrchestrationID(history.InstanceID(args[0]))
 			case prefix == "":
 				return oneEntity(cmd, args)
 			case len(args) > 0:
@@ -78,13 +99,22 @@ Then "reprise now" does not show them any more. The entities do not change.`,
 	}
 	t.Flags(cmd)
 	cmd.Flags().StringVar(&prefix, "prefix", "", "dismiss those of all entities whose ID begins with this `PREFIX`; @ means all")
+	cmd.Flags().BoolVar(&events, "events", false, "dismiss dropped events instead")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		var dismissed int
 		var err error
-		if len(args) == 1 {
+		switch {
+		case events && len(args) == 1:
+			dismissed, err = dismissEvents(ctx, c, history.InstanceID(args[0]))
+		case events:
+			if prefix == "@" {
+				prefix = ""
+			}
+			dismissed, err = dismissAll(ctx, c.DroppedEvents(ctx, history.InstanceID(prefix)), c.DismissDroppedEvents)
+		case len(args) == 1:
 			dismissed, err = dismissOne(ctx, c, cli.EntityID(args[0]))
-		} else {
-			dismissed, err = dismissAll(ctx, c, history.InstanceID(prefix))
+		default:
+			dismissed, err = dismissAll(ctx, c.FailedSignals(ctx, history.InstanceID(prefix)), c.DismissFailedSignals)
 		}
 		switch {
 		case err != nil:
@@ -106,12 +136,23 @@ func dismissOne(ctx context.Context, c *client.Client, id history.InstanceID) (i
 	return len(e.Failed), c.DismissFailedSignals(ctx, id, e.Failed[0].Time)
 }
 
-// dismissAll is like dismissOne for all entities with a prefix.
-func dismissAll(ctx context.Context, c *client.Client, prefix history.InstanceID) (dismissed int, _ error) {
+// dismissEvents is like dismissOne for the dropped events of an ID.
+func dismissEvents(ctx context.Context, c *client.Client, id history.InstanceID) (int, error) {
+	return dismissAll(ctx, func(yield func(history.FailedSignal, error) bool) {
+		for f, err := range c.DroppedEvents(ctx, id) {
+			if (err != nil || f.Entity == id) && !yield(f, err) {
+				return
+			}
+		}
+	}, c.DismissDroppedEvents)
+}
+
+// dismissAll is like dismissOne for all of a list.
+func dismissAll(ctx context.Context, list iter.Seq2[history.FailedSignal, error], dismiss func(context.Context, history.InstanceID, time.Time) error) (dismissed int, _ error) {
 	var last history.InstanceID
-	for f, err := range c.FailedSignals(ctx, prefix) {
+	for f, err := range list {
 		if err == nil && f.Entity != last { // it is the newest one of its entity
-			last, err = f.Entity, c.DismissFailedSignals(ctx, f.Entity, f.Time)
+			last, err = f.Entity, dismiss(ctx, f.Entity, f.Time)
 		}
 		if err != nil {
 			return dismissed, err
@@ -152,6 +193,17 @@ type failedSignalForm struct {
 	InputBytes int              `json:"inputBytes"`
 	InputCut   bool             `json:"inputCut,omitempty"`
 	Failure    *cli.FailureJSON `json:"failure"`
+}
+
+// droppedEventForm is a dropped event for programs.
+type droppedEventForm struct {
+	InstanceID string          `json:"instanceId"`
+	Name       string          `json:"name"`
+	Time       time.Time       `json:"time"`
+	Input      json.RawMessage `json:"input"`
+	InputBytes int             `json:"inputBytes"`
+	InputCut   bool            `json:"inputCut,omitempty"`
+	Reason     string          `json:"reason"`
 }
 
 func failedSignalJSON(f history.FailedSignal) failedSignalForm {

@@ -146,6 +146,8 @@ func troubleText(t history.Trouble) cli.Layout {
 	switch {
 	case t.Kind == history.TroubleSignal:
 		row("Next", `"reprise failed-signals" lists them, "reprise dismiss" deletes them`)
+	case t.Kind == history.TroubleEvent:
+		row("Next", `"reprise failed-signals --events" lists them, "reprise dismiss --events" deletes them`)
 	case t.Kind == history.TroubleCanary:
 		row("Next", `"reprise releases" compares the releases`)
 	case t.Exact:
