@@ -85,9 +85,9 @@ func replyFromWire(what call, m *reprisev1.UpdateInstanceResponse) (Reply, error
 			return Reply{}, what.failed(&callError{failure.Message, ErrReplyGone})
 		case history.FailureEnded:
 			if m.GetRefused() {
-				return Reply{}, what.failed(&callError{failure.Message, ErrNotTaken})
+				return Reply{}, what.failed(&callError{failure.Message + "; the update had no effect", ErrNotTaken})
 			}
-			return Reply{}, what.failed(&callError{failure.Message, ErrEnded})
+			return Reply{}, what.failed(&callError{failure.Message + "; the update may have had an effect", ErrEnded})
 		}
 	}
 	return Reply{Result: wire.Payload(m.GetResult()), Failure: failure, Refused: m.GetRefused()}, nil

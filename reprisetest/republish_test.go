@@ -4,8 +4,6 @@ package reprisetest_test
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -17,16 +15,6 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 )
-
-// nonceCodec never encodes a value with the same bytes twice.
-type nonceCodec struct{}
-
-func (nonceCodec) Encode(v any) ([]byte, error) {
-	data, err := json.Marshal(v)
-	return append([]byte(rand.Text()[:8]), data...), err
-}
-
-func (nonceCodec) Decode(p []byte, into any) error { return json.Unmarshal(p[8:], into) }
 
 // newsroom runs an orchestrator that publishes, and fails in its first lives.
 type newsroom struct {
