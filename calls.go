@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -156,6 +157,9 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		err = &timeoutError{last.Error(), last}
 	}
 	f.aborted = aborted
+	if f.cleanup && !aborted {
+		f.o.cleanupErrors = append(f.o.cleanupErrors, err)
+	}
 	f.settle(nil, err)
 	if unknown {
 		f.askForCheck(history.OutcomeUnknown)
@@ -163,6 +167,13 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		f.askForCheck(history.Unfinished)
 	}
 	f.by.named = f.by.named || f.owed && f.check != nil
+}
+
+// hasFailedCleanup reports whether the error of a run includes that of a cleanup. Such a run has failed, even if it was
+// canceled, because something is left for a person to do.
+func (r *running) hasFailedCleanup(err error) bool {
+	var notUndone *CompensationError
+	return errors.As(err, &notUndone) || slices.ContainsFunc(r.cleanupErrors, func(e error) bool { return errors.Is(err, e) })
 }
 
 // unknownOutcome is [ErrOutcomeUnknown] with the name of the step.

@@ -61,6 +61,8 @@ type running struct {
 	lateSuccesses []*future
 	// besideUndo are such calls that have succeeded while the orchestrator's own function was undoing a saga.
 	besideUndo []*future
+	// cleanupErrors are those of the calls that have failed to clean up after a cancellation or a failure.
+	cleanupErrors []error
 	// checks has the steps that a person must check.
 	checks map[*check]moment
 	// failed is true once the error of the run is final.

@@ -85,8 +85,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 			err = errNotReturned
 		}
 		if err = o.withChecks(o.root.withCause(err), 0); err != nil {
-			var notUndone *CompensationError
-			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !errors.As(err, &notUndone) {
+			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !o.hasFailedCleanup(err) {
 				h.EndAsCanceled()
 			}
 			return nil, FailureOf(o.codec, err)

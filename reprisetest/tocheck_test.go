@@ -325,6 +325,28 @@ func TestAnUndoThatOutlastsACancellationIsNotNamed(t *testing.T) {
 	})
 }
 
+func TestACanceledRunFailsWithItsCleanup(t *testing.T) {
+	for _, c := range []struct {
+		edition, boat int // boat 0 cannot be rented
+		want          history.Status
+	}{{2, 0, history.Failed}, {2, 1, history.Canceled}, {1, 0, history.Canceled}} {
+		r, _ := marina(c.edition, func(o *reprise.Orchestration, boat int) error {
+			o.Cancel(nil)
+			return errors.Join(o.Canceled(), o.Shielded(func(o *reprise.Orchestration) error {
+				_, err := rentBoat.Call(o, boat)
+				return err
+			}))
+		})
+		bothWays(t, func(t *testing.T, start starter) {
+			api := start(t, r).Client()
+			failure := sail(t, api, c.boat)
+			if in, err := api.Status(t.Context(), "trip"); err != nil || in.Status != c.want {
+				t.Errorf("%+v has ended as %v with %v: %v", c, in.Status, failure, err)
+			}
+		})
+	}
+}
+
 func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
 	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga
