@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/partition/internal/limiters"
+	"github.com/reprise-run/reprise/partition/internal/purged"
 	"github.com/reprise-run/reprise/partition/internal/queues"
 )
 
@@ -68,11 +69,12 @@ func (v Violation) String() string {
 //   - The partition's record has the right counts of armed timers and parked instances.
 //   - The messages of a lane are numbered without gaps up to the next number.
 //   - Each receipt can be read, and is not deleted before its request is too old. No request has succeeded twice.
+//   - No hash of a purged instance has a later time than its slot.
 //
 // Check reads everything into memory, so it is only for tests and operators.
 func Check(r Reader, partition uint32) ([]Violation, error) {
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
-	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkStreams} {
+	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkPurged, c.checkStreams} {
 		if err := check(r); err != nil {
 			return nil, err
 		}
@@ -101,6 +103,7 @@ func (c *checker) bad(format string, args ...any) {
 	c.violations = append(c.violations, Violation{What: fmt.Sprintf(format, args...)})
 }
 
+func (c *checker) checkPurged(r Reader) error   { return purged.Check(r, c.partition, c.bad) }
 func (c *checker) checkLimiters(r Reader) error { return limiters.Check(r, c.partition, c.bad) }
 func (c *checker) checkQueues(r Reader) error {
 	return queues.Check(r, c.partition, c.queueGraces, c.bad)

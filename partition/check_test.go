@@ -34,6 +34,10 @@ func TestCheckFinds(t *testing.T) {
 		"lost message":           {"has 0 stored messages, the record says 1", func(s *mapStore) { s.Delete(rows.PieceKey(inboxKey(anAddress, middleNumber+1), 0)) }},
 		"lost episode":           {"0 episodes and 0 events, the record says 1 and 6", func(s *mapStore) { s.Delete(rows.PieceKey(historyKey(anAddress, "x1", 0), 0)) }},
 		"not ready":              {"ready list: false, the record says true", func(s *mapStore) { s.Delete(readyKey(anAddress)) }},
+		"hash without slot": {"later than that of the slot", func(s *mapStore) {
+			row := stored()["purged-hash"]
+			s.Set(row[0], row[1])
+		}},
 		"timer of nothing": {"the timer timer 2 due 00:00:09.000 belongs to nothing", func(s *mapStore) {
 			s.Set(Timer{Due: at(9), Address: anAddress, Kind: UserTimer, ID: 2}.Key(), rows.EmptyValue)
 		}},

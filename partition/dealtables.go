@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/purged"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -35,6 +36,8 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfTimer}
 	case TableReceipts:
 		return dealing{slot: slotOfReceipt}
+	case rows.TablePurgedHashes:
+		return dealing{slot: purged.SlotOf}
 	case TableUpdates:
 		return dealing{slot: slotOfRequest}
 	case TableEntities:

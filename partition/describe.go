@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/limiters"
+	"github.com/reprise-run/reprise/partition/internal/purged"
 	"github.com/reprise-run/reprise/partition/internal/queues"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
@@ -59,6 +60,8 @@ func describe(key, value []byte) (string, error) {
 		return describeTally(key, value)
 	case TablePurged:
 		return describePurged(key, value)
+	case rows.TablePurgedHashes:
+		return purged.Describe(key, value)
 	case rows.TableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:

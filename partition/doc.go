@@ -37,7 +37,8 @@
 //	parked      instances that cannot run on until something changes, by cause and name
 //	answers     answers to requests, by the time when the request was first sent
 //	updates     updates and their replies, likewise
-//	purged      for each slot, when the newest request was first sent whose answer was purged
+//	purged      for each slot, when the newest request was first sent whose answer was purged without a hash
+//	purged-hashes  the same for each purged instance, by minute and hash
 //	unfinished  long rows whose first piece is not written yet, and histories of forks without a record
 //	outbox      messages to other instances, by lane and number
 //	lanes       how far the lanes to and from other partitions are

@@ -3,8 +3,10 @@ package partition
 import (
 	"bytes"
 	"encoding/hex"
+	"maps"
 	"math"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -80,6 +82,8 @@ func stored() map[string][2][]byte {
 	}
 	purges := newMapStore()
 	SetAnswer(purges, NewAddress(7, "", ""), ByMinute, "request-2", at(63), Answer{Purged: 300})
+	hashes := withPurge(anAddress, at(63)).rows
+	hashKeys := slices.Sorted(maps.Keys(hashes))
 	message := &OutboxMessage{Hub: "default", From: "day-1", FromExecution: "ff", To: "order-1", ToExecution: record.Execution, Cut: 3,
 		Event: history.Event{ID: history.NoID, Time: at(2), Body: &history.ExecutionTerminated{Recurse: true}}}
 	lanes := newMapStore()
@@ -164,6 +168,8 @@ func stored() map[string][2][]byte {
 		"by-minute":   {requestKey(anAddress, TableAnswers, ByMinute, at(63), "request-1", 0), answer},
 		"purges":      {requestKey(NewAddress(7, "", ""), TableAnswers, ByMinute, at(63), "request-2", 0), purges.rows[string(requestKey(NewAddress(7, "", ""), TableAnswers, ByMinute, at(63), "request-2", 0))]},
 		"purged":      {purgedKey(7, history.SlotOf(anAddress.Hub, anAddress.ID)), encodeDue(at(63))},
+		"purged-hash": {[]byte(hashKeys[0]), hashes[hashKeys[0]]},
+		"hashed-slot": {[]byte(hashKeys[1]), hashes[hashKeys[1]]},
 		"custom":      {rows.PieceKey(customStatusKey(anAddress), 0), rows.PieceValue(1, []byte(`"busy"`))},
 		"kept":        {rows.PieceKey(keptKey(intentPrefix(anAddress, sent.Intent), 3), 0), rows.PieceValue(1, sent.encode())},
 		"kept-beat":   {rows.PieceKey(keptProgressKey(anAddress, "fe/2"), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2", Outcome: []byte("3")}).encode())},

@@ -11,8 +11,8 @@ import (
 
 // A purge deletes an instance with the answers to its requests. So nothing remembers that a request was
 // executed, and a copy of it may still be on its way: a start, for example, that would start the instance
-// again. A row says up to when such requests were first sent. It names only the slot, so that nothing of
-// the instance is left. Requests that are as old are refused; see [ReadPurged].
+// again. A row says up to when such requests were first sent, and requests that are as old are refused. It has a
+// hash of the instance (package purged), or it holds for the whole slot ([ReadPurged]). So no ID is left.
 
 // Purge deletes an ended orchestration, and what is remembered of requests to it that were first sent since
 // a time. It returns when the newest of these requests was first sent; zero: there were none.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/internal/purged"
 )
 
 // answers remembers the answers to requests with an identity, so that a repeated request gets the
@@ -16,8 +17,10 @@ type answers struct {
 	deleteBefore time.Time           // the answers to delete then: those to requests sent before
 	updates      forgetting
 	byTime       bool // there may be answers under keys of the form [partition.ByTime]
-	// purged says for each slot until when the requests were first sent whose answers were purged.
+	// purged says for each slot until when the requests were first sent whose answers were purged without
+	// leaving one of the hashes; see [answers.refuseUntil].
 	purged map[history.Slot]time.Time
+	hashes *purged.Hashes
 
 	replies *replies
 	again   []input // see [answers.decideAgain]
@@ -26,6 +29,9 @@ type answers struct {
 // recover reads for which requests the answers were purged.
 func (an *answers) recover() (err error) {
 	if an.purged, err = partition.ReadPurged(&an.state, an.cfg.Partition); err != nil {
+		return err
+	}
+	if an.hashes, err = purged.Open(&an.state, an.cfg.Partition); err != nil {
 		return err
 	}
 	an.byTime, err = partition.HasAnswersByTime(&an.state, an.cfg.Partition)
@@ -163,6 +169,9 @@ func (an *answers) deleteOld() error {
 		return nil
 	}
 	an.acceptAgain(before)
+	if err := an.hashes.Forget(&an.state, before); err != nil {
+		return err
+	}
 	if err := partition.ForgetAnswers(&an.state, an.cfg.Partition, before); err != nil {
 		return err
 	}

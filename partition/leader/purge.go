@@ -96,9 +96,8 @@ func (is *instances) purge(in *loadedInstance) (err error) {
 	if err != nil {
 		return err
 	}
-	is.answers.refuseUntil(history.SlotOf(in.ref.Hub, in.ref.ID), newest)
 	is.purged(in)
-	return nil
+	return is.answers.refuseUntil(in.addr, newest)
 }
 
 // inUse reports whether an entity is locked, runs, or has operations to run, also if these are not stored.
@@ -138,26 +137,34 @@ func (an *answers) concludePurge(q *request, purged int64, err error) {
 	an.answerPurge(q, purged, err)
 }
 
-// refuseUntil refuses requests to instances in a slot that were first sent up to a time, because the
-// answers to such requests were purged.
-func (an *answers) refuseUntil(slot history.Slot, sent time.Time) {
-	if sent.After(an.purged[slot]) {
-		an.purged[slot] = sent
-		partition.SetPurged(&an.state, an.cfg.Partition, slot, sent)
+// refuseUntil refuses requests to an instance that were first sent up to a time, because the answers to such
+// requests were purged. Below format level 7, it refuses those of the whole slot. It also does so for a time that is
+// far ahead, because each request to the slot would have to look for a hash in all minutes until then.
+func (an *answers) refuseUntil(a partition.Address, sent time.Time) error {
+	slot := history.SlotOf(a.Hub, a.ID)
+	if !sent.After(an.purged[slot]) {
+		return nil
 	}
+	if an.cfg.atLevel(history.EditionLevel) && !sent.After(an.now.Add(an.cfg.Limits.AnswerWindow)) {
+		return an.hashes.Note(&an.state, a, sent)
+	}
+	an.purged[slot] = sent
+	partition.SetPurged(&an.state, an.cfg.Partition, slot, sent)
+	return nil
 }
 
 // accepted returns when a request must have been sent first, at the earliest: then its answer would be
-// remembered if an earlier copy had been executed.
-func (an *answers) accepted(q *request) time.Time {
+// remembered if an earlier copy had been executed. It may leave out purges of older requests.
+func (an *answers) accepted(q *request, a partition.Address) (time.Time, error) {
 	first := later(an.now.Add(-an.cfg.Limits.AnswerWindow), an.restored.AnswersSince)
-	if _, ok := q.command.(*PurgeRequest); ok || len(an.purged) == 0 { // answers to purges are never purged
-		return first
+	if _, ok := q.command.(*PurgeRequest); ok { // answers to purges are never purged
+		return first, nil
 	}
-	if purged := an.purged[history.SlotOf(q.instance.Hub, q.instance.ID)]; !purged.IsZero() {
-		first = later(first, purged.Add(1))
+	if len(an.purged) > 0 {
+		first = later(first, an.purged[history.SlotOf(a.Hub, a.ID)].Add(1))
 	}
-	return first
+	until, err := an.hashes.Until(&an.state, a, later(first, q.identity.Sent))
+	return later(first, until.Add(1)), err
 }
 
 // acceptAgain forgets for which slots requests are refused that are too old anyway.

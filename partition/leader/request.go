@@ -183,6 +183,10 @@ func (q *request) known(l *loop, in *loadedInstance) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	accepted, err := l.answers.accepted(q, in.addr)
+	if err != nil {
+		return false, err
+	}
 	start, isStart := q.command.(*StartRequest)
 	switch sent := q.identity.Sent; {
 	case remembered != nil:
@@ -191,11 +195,11 @@ func (q *request) known(l *loop, in *loadedInstance) (bool, error) {
 		// The answer is forgotten, but the record knows this start. The caller may still wait for
 		// the end of the instance.
 		l.answer(q, StartAnswer{start.Execution, true}, nil)
-	case sent.Before(l.answers.accepted(q)):
+	case sent.Before(accepted):
 		// Nothing remembers whether an earlier copy was executed, here or in the cluster of the backup.
 		// The clock can be behind the restore, or behind the clock of a client whose instance was purged.
 		// Then requests are accepted as of that moment.
-		l.answer(q, StartAnswer{}, &ExpiredError{Clock: later(l.now, l.answers.accepted(q))})
+		l.answer(q, StartAnswer{}, &ExpiredError{Clock: later(l.now, accepted)})
 	case sent.After(l.now.Add(24 * time.Hour)):
 		q.done <- outcome{err: fmt.Errorf("%w: it was first sent at %s, which is more than a day ahead of the partition's clock", ErrInvalid, sent.Format(time.RFC3339))}
 	default:

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -62,7 +63,7 @@ import (
 //	bind NAME[@VERSION], unbind NAME[@VERSION], match older|strict, lack ID (a local activity),
 //	    break NAME, fail NAME, mend NAME, block NAME, unblock NAME
 //	changed [program=P]: the bindings changed, or also the program behind them
-//	level old|new: whether all nodes know queues and streams
+//	level old|new: whether all nodes know queues and streams; format-level N
 //	functions run|ended: what the nodes say of lost attempts
 //	room N: the nodes take N more activities
 //	space enough|little|none: on the disks
@@ -420,6 +421,12 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 	case "space":
 		s.space.Store(uint32(slices.Index([]string{"enough", "little", "none"}, c.arg(0))))
 		time.Sleep(spacePause)
+	case "format-level":
+		level, err := strconv.Atoi(c.arg(0))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		s.levelsBack.Store(int32(history.EffectsLevel - level))
 	case "level":
 		s.oldLevel.Store(c.arg(0) == "old")
 	case "retain":

@@ -65,6 +65,7 @@ const (
 	TableQueueFloors   Table = 50
 	TableQueueBookings Table = 52
 	TableFormer        Table = 55
+	TablePurgedHashes  Table = 56
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -80,7 +81,7 @@ var tableNames = map[Table]string{
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
-	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former",
+	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former", TablePurgedHashes: "purged-hashes",
 }
 
 // String returns the table's name.
