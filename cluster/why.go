@@ -90,7 +90,7 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	return why.Facts{
 		Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Sections: in.Sections, OnWorker: in.OnWorker, Quiet: in.Quiet, Workers: in.Workers,
 		Canceling: !in.CancelRequested.IsZero(), Deadline: in.Deadline, Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck,
-		Earlier: in.Earlier,
+		Earlier: in.Earlier, HasDroppedEvents: in.HasDroppedEvents,
 	}, nil
 }
 

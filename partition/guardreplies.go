@@ -53,9 +53,12 @@ func (g *guarded) claimReply(id int32, u *history.UpdateCompleted) error {
 	return deleteKept(g, g.r, key)
 }
 
-// otherReply returns the line of a plan with both replies.
+// otherReply returns the line of a plan with both replies, or that of a missing reply.
 func otherReply(old *kept, u *history.UpdateCompleted) history.PlannedStep {
 	line, before, now := old.Mark.Unclaimed(), old.Input, u.Result
+	if rewind.IsUnanswered(u) {
+		return line
+	}
 	if line.Reason = history.ReasonOtherInput; line.Before == history.WasFailed {
 		before = history.Payload("error: " + line.Failure)
 	}

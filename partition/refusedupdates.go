@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // From edition 2 on, an update that fails before the code has taken it is refused, even if the history has it. Its caller
@@ -14,12 +15,14 @@ import (
 // If the code ends the run, its replies say which updates these are. If the server ends it, the record does.
 //
 // The code does not know what it had taken before a rewind. The record therefore has a time up to which that may be so.
+// Nor does it know what it has taken in a lost turn, whose local activity may have acted; see [Turn].LostUntil.
 
-// limitRefusals turns the refusal of an update that the code may have taken before a rewind into a plain failure.
+// limitRefusals turns the refusal of an update that the code may have taken earlier into a plain failure.
 func (r *Record) limitRefusals(t *Turn) {
 	cloned := false
 	for i, e := range t.Episode.Decided {
-		if u, ok := e.Body.(*history.UpdateCompleted); ok && e.HasNote() && !u.Sent.After(r.rewoundUpdates) {
+		u, ok := e.Body.(*history.UpdateCompleted)
+		if ok && e.HasNote() && (!u.Sent.After(r.rewoundUpdates) || rewind.IsUnanswered(u) && !u.Sent.After(t.LostUntil)) {
 			if !cloned {
 				t.Episode.Decided, cloned = slices.Clone(t.Episode.Decided), true
 			}
@@ -57,14 +60,13 @@ func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error
 	search, left, newer := unseenSearch{set: r.unseenUpdates}, r.unseenUpdates.Len(), 0
 	r.unseenUpdates = nil
 	visit := func(e history.Event, unseen bool) error {
-		u, ok := e.Body.(*history.UpdateRequested)
-		if !ok {
+		if e.Body.Kind() != history.KindUpdateRequested {
 			return nil
 		}
 		if newer++; !unseen {
 			return nil
 		}
-		refusal, err := RefuseUntaken(s, a, r, t, u)
+		refusal, err := RefuseUntaken(s, a, r, t, e)
 		if refusal != nil {
 			fx.Refused = append(fx.Refused, refusal)
 			r.unseenUpdates.Add(true, newer-1)
@@ -72,7 +74,7 @@ func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error
 		return err
 	}
 	for _, m := range slices.Backward(t.Messages) {
-		if err := visit(m.Event, true); err != nil {
+		if err := visit(m.Event, false); err != nil {
 			return err
 		}
 	}
@@ -96,15 +98,21 @@ func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error
 }
 
 // RefuseUntaken remembers the refusal of an update that no recorded turn has taken, and returns it. t ends the run. It
-// returns nil before edition 2, and if the code may have taken the update before a rewind or in a turn that was given up.
-func RefuseUntaken(s Store, a Address, r *Record, t Turn, u *history.UpdateRequested) (*history.UpdateCompleted, error) {
-	if r.Edition < 2 && !r.EditionUnknown || !u.Sent.After(r.rewoundUpdates) || len(t.Strays) > 0 {
+// returns nil before edition 2, and if the code may have taken the update before a rewind or in a lost turn.
+func RefuseUntaken(s Store, a Address, r *Record, t Turn, e history.Event) (*history.UpdateCompleted, error) {
+	u := e.Body.(*history.UpdateRequested)
+	if r.Edition < 2 && !r.EditionUnknown || !u.Sent.After(r.rewoundUpdates) || t.MayHaveLost(e) {
 		return nil, nil
 	}
 	refusal := &history.UpdateCompleted{Request: u.Request, Sent: u.Sent, Name: u.Name, Failure: &history.Failure{
 		Type: history.FailureEnded, Message: fmt.Sprintf("the orchestration ended before it took update %q", u.Name), NonRetriable: true,
 	}}
 	return refusal, RecordReply(s, a, r.keyForm(), r.StartedAs(), refusal, true)
+}
+
+// MayHaveLost reports whether a lost turn may have had an update. Its arrival counts, too, because the caller's clock may be ahead.
+func (t Turn) MayHaveLost(update history.Event) bool {
+	return !t.LostUntil.IsZero() && !(update.Time.After(t.LostUntil) && update.Body.(*history.UpdateRequested).Sent.After(t.LostUntil))
 }
 
 // refusals finds the refused updates of a history. It must get all events in their order.

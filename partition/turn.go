@@ -31,6 +31,9 @@ type Turn struct {
 	ByServer bool
 	// Strays stand for other episodes, whose results are ignored. They may be in a local activity.
 	Strays []history.Stray
+	// LostUntil is set if the turn ends the run. A turn that was not recorded may have given the code an update
+	// that was sent, or has arrived, up to this time.
+	LostUntil time.Time
 	// Payloads is set if large payloads are to be stored once. That needs format level 5.
 	Payloads *PayloadCache
 	// NotBegun has the activities that never began, among those for which the episode starts a grace.

@@ -32,7 +32,8 @@ func TestLateEventResetsTheNumbersOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
-// The first update is taken, and the second waits in the history. The third is in an episode that is too large.
+// The first update is taken, and the second waits in the history. The third is in an episode that is too large, whose
+// code may have taken it.
 func TestEndWithoutCodeRefusesUntakenUpdates(t *testing.T) {
 	s, started := newMapStore(), &history.ExecutionStarted{Name: "order", ExecutionID: "x1"}
 	update := func(request string) *InboxMessage {
@@ -49,12 +50,12 @@ func TestEndWithoutCodeRefusesUntakenUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	w, _ := planRewind(s, anAddress, r, RewindOptions{Form: WithUpdates}) // a refusal comes with a result
-	if w == nil || len(fx.Refused) != 2 {
+	if w == nil || len(fx.Refused) != 1 {
 		t.Fatalf("%d are refused, and the plan is %v", len(fx.Refused), w)
 	}
 	for i, request := range []string{"a", "b", "c"} {
 		u, err := ReadUpdate(s, anAddress, request, at(1))
-		if left := w.isRefused(w.refusals.updates[i]); err != nil || u.Refused != (i > 0) || left != (i > 0) {
+		if left := w.isRefused(w.refusals.updates[i]); err != nil || u.Refused != (i == 1) || left != (i == 1) {
 			t.Errorf("update %s is %+v, and a rewind leaves it out: %t, %v", request, u, left, err)
 		}
 	}

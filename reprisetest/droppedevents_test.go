@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,6 +95,31 @@ func TestEventsWithoutAnOpenRunAreKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWhyAndDryRunMentionDroppedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx := reprisetest.Start(t, talksWithSenders(2), reprisetest.Keep()).Client(), t.Context()
+		mentions := func(want int) {
+			t.Helper()
+			why, err := c.Why(ctx, "t")
+			succeeds(t, err)
+			dry, err := c.Preview(ctx, "t", client.Change{Action: history.Rewind})
+			succeeds(t, err)
+			for _, said := range [][]string{why.Sentences, dry.Consequences} {
+				if strings.Count(fmt.Sprint(said), "reprise failed-signals --events --prefix t") != want {
+					t.Errorf("want the command %d times in %q", want, said)
+				}
+			}
+		}
+		endTalk(t, c, "-!")
+		sendFrom(t, c, "t2", talkSend)
+		mentions(0)
+		sendFrom(t, c, "t", talkSend)
+		mentions(1)
+		succeeds(t, c.DismissDroppedEvents(ctx, "t", time.Now()))
+		mentions(0)
+	})
 }
 
 func TestWhatDeletesDroppedEvents(t *testing.T) {

@@ -309,10 +309,10 @@ func (x *cashbox) terminateWithPayments(before func(), id string, amounts ...int
 		payments.Go(func() { errs[i] = x.pay(paymentID(id, amount), amount) })
 		time.Sleep(2 * time.Second) // simulated; it arrives
 	}
-	x.Crash()               // the next leader has only what is stored
-	time.Sleep(time.Minute) // simulated; the callers ask again
 	succeeds(x.t, c.Terminate(ctx, "t", nil))
 	payments.Wait()
+	x.Crash()               // the next leader has only what is stored
+	time.Sleep(time.Minute) // simulated; it takes over
 	_, err = c.Wait(ctx, "shop")
 	succeeds(x.t, err, c.Rewind(ctx, "shop", ""))
 	return errs
@@ -385,4 +385,91 @@ func TestTerminationInALocalActivityRefusesNoUpdate(t *testing.T) {
 		wantUnclear(t, <-paid)
 		time.Sleep(2 * time.Second) // simulated; the activity returns
 	})
+}
+
+// The code takes the update and acts on it, in a turn that is never recorded.
+func TestTerminationAfterALostTurnRefusesNoUpdate(t *testing.T) {
+	for name, lose := range map[string]func(*cashbox){
+		"suspension": func(x *cashbox) { succeeds(x.t, x.Client().Suspend(x.t.Context(), "t", "")) },
+		"suspension and new leader": func(x *cashbox) {
+			succeeds(x.t, x.Client().Suspend(x.t.Context(), "t", ""))
+			x.Crash()
+		},
+		"panic":               func(*cashbox) {},
+		"lost code and panic": func(x *cashbox) { x.killCode() },
+	} {
+		for where, wait := range map[string]time.Duration{"history": 1500 * time.Millisecond, "inbox": 0} {
+			t.Run(name+"/"+where, func(t *testing.T) {
+				withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+					var taken atomic.Bool
+					mayPark := func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+						return start(t, r, append(opts, reprisetest.MayPark())...)
+					}
+					x := startCashbox(t, mayPark, 2, func(o *reprise.Orchestration) (int, error) {
+						slept := o.Sleep(wait)
+						_, err := cashboxPay.Receive(o).Await(o)
+						taken.Store(true)
+						_, acted := cashboxOpen.Call(o, "b", reprise.Local())
+						panic(fmt.Sprint("bug", slept, err, acted))
+					})
+					paid := make(chan error, 1)
+					go func() { paid <- x.pay(id, 5) }()
+					time.Sleep(2 * time.Second) // simulated; the activity runs
+					if !taken.Load() {
+						t.Error("the code has not taken the update")
+					}
+					lose(x)
+					time.Sleep(time.Minute) // simulated; the lost turn returns
+					succeeds(t, x.Client().Terminate(t.Context(), "t", nil))
+					if wantUnclear(t, <-paid); id != "" {
+						wantUnclear(t, x.pay(id, 5))
+					}
+					time.Sleep(time.Minute) // simulated; no activity runs any more
+				})
+			})
+		}
+	}
+}
+
+// The turn has the update before anything has stored it.
+func TestTerminationRefusesNoUnstoredUpdateOfATurn(t *testing.T) {
+	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+		taken := make(chan bool, 8)
+		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+			_, err := cashboxPay.Receive(o).Await(o)
+			taken <- true
+			_, acted := cashboxOpen.Call(o, "b", reprise.Local())
+			return 0, errors.Join(err, acted)
+		})
+		paid := make(chan error, 1)
+		go func() { paid <- x.pay(id, 5) }()
+		<-taken
+		succeeds(t, x.Client().Terminate(t.Context(), "t", nil))
+		if wantUnclear(t, <-paid); id != "" {
+			wantUnclear(t, x.pay(id, 5))
+		}
+		time.Sleep(time.Minute) // simulated; the activity returns
+	})
+}
+
+// The earlier leader may have woken the code with a message that it never stored.
+func TestNewLeaderRefusesOnlyLaterUpdates(t *testing.T) {
+	for _, end := range []string{"termination", "return"} {
+		t.Run(end, func(t *testing.T) {
+			withAndWithoutID(t, func(t *testing.T, start starter, id string) {
+				x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) { return 0, o.Sleep(time.Hour) })
+				before, after := make(chan error, 1), make(chan error, 1)
+				go func() { before <- x.pay(paymentID(id, 1), 1) }()
+				time.Sleep(2 * time.Second) // simulated; it arrives
+				x.Crash()
+				time.Sleep(time.Minute) // simulated; the caller asks again
+				go func() { after <- x.pay(paymentID(id, 10), 10) }()
+				if time.Sleep(2 * time.Second); end == "termination" { // simulated; it arrives
+					succeeds(t, x.Client().Terminate(t.Context(), "t", nil))
+				}
+				wantUnclear(t, <-before)
+				wantKinds(t, <-after, client.ErrNotTaken)
+			})
+		})
+	}
 }

@@ -439,3 +439,27 @@ func TestPlanOfACanceledRunWhoseUndoFailed(t *testing.T) {
 		w.want(history.Completed)
 	})
 }
+
+func TestEndBeforeTheUpdateIsAMissingReply(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		w := openInn(t, start, func(o *reprise.Orchestration, day int) (int, error) {
+			stayChange.Check(o, func(int) error { return nil })
+			_, failed := stayCharge.Call(o, day)
+			if failed == nil {
+				return 0, errors.New("bug")
+			}
+			ask, err := stayChange.Receive(o).Await(o)
+			if err != nil {
+				return 0, err
+			}
+			ask.Reply(ask.In, nil)
+			return 0, failed
+		})
+		_, err := w.changeDay()
+		w.settle(err)
+		w.rewind("")
+		if parked := w.status().Parked; !strings.Contains(parked, `goes on without the reply to update "stay.change"`) {
+			t.Errorf("it is parked for %q", parked)
+		}
+	})
+}

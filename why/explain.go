@@ -52,6 +52,8 @@ type Facts struct {
 	Causes  []history.Cause
 	Untaken []history.Untaken
 	ToCheck []history.StepToCheck
+	// HasDroppedEvents is set if events for its ID have found no open run, and are still kept.
+	HasDroppedEvents bool
 	// KeptForCheck is set if it has ended, and retention leaves it because of its steps to check.
 	KeptForCheck bool
 	// Earlier are the executions before the present one whose histories are kept.
@@ -101,7 +103,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if len(first.Causes) == 0 {
 			a := atRest(advisor{hub, id}, first)
-			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken))
+			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken), aboutDropped(hub, id, first))
 			a.Advice = append(a.Advice, advisor{hub, id}.onChecks(first)...)
 			return a, nil
 		}
@@ -139,7 +141,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		for _, l := range t.links {
 			f := w.seen[l.Instance]
-			answer.Sentences = slices.Concat(answer.Sentences, aboutCancel(l, f), aboutChecks(l.Instance, f), aboutSkipped(l.Instance, f.Untaken), aboutReplaced(l.Instance, f.Untaken))
+			answer.Sentences = slices.Concat(answer.Sentences, aboutCancel(l, f), aboutChecks(l.Instance, f), aboutSkipped(l.Instance, f.Untaken), aboutReplaced(l.Instance, f.Untaken), aboutDropped(hub, l.Instance, f))
 		}
 		answer.noteSuspendedHolder(hub, t.last().Cause, w.seen)
 		answer.Advice = append(answer.Advice, advisor{hub, id}.onChecks(first)...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // atRest is the answer for an instance that waits for nothing.
@@ -53,6 +54,14 @@ func aboutReplaced(id history.InstanceID, all []history.Untaken) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("Replaced runs of %s have left %d of their events untaken, such as %s. No run gets them.", id, n, newest)}
+}
+
+// aboutDropped says that an instance has missed events.
+func aboutDropped(hub history.TaskHub, id history.InstanceID, f Facts) []string {
+	if !f.HasDroppedEvents {
+		return nil
+	}
+	return []string{rewindways.DroppedText(hub, id)}
 }
 
 // aboutChecks names the steps that a person must check.

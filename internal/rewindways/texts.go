@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
@@ -31,6 +32,15 @@ func upgradeText(refused *history.Plan) string {
 		return "The Go workers are too old for a guard. Upgrade them" + rest
 	}
 	return ""
+}
+
+// DroppedText says that an ID has dropped events, for which a rewound run may wait for ever.
+func DroppedText(hub history.TaskHub, id history.InstanceID) string {
+	command := []string{"reprise", "failed-signals", "--events", "--prefix", string(id)}
+	if hub != history.DefaultTaskHub {
+		command = append(command, "--task-hub", string(hub))
+	}
+	return fmt.Sprintf("Events for %s were dropped, and no rewind delivers them; to list them, run: %s", id, shell.Join(command))
 }
 
 // StepText is [history.PlannedStep.PlanText]. For a parked run, it is known what the code asks for.

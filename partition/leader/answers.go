@@ -102,7 +102,7 @@ func (an *answers) messageDropped(q *request) {
 	var err error
 	switch r := q.command.(type) {
 	case *UpdateRequest:
-		an.concludeUpdate(q, r, nil)
+		an.concludeUpdate(q, r, nil, false)
 		return
 	case *RaiseRequest:
 		err = r.ended()

@@ -138,8 +138,19 @@ var withdrawn = &history.Failure{}
 // another run, its request is decided again. Another one is refused, while the entry has room for that.
 func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *message) error {
 	u, ok := m.Event.Body.(*history.UpdateRequested)
-	if !ok || m.Number == 0 || m.passed {
+	if !ok || m.passed {
 		return nil
+	}
+	lost, edition2 := t.MayHaveLost(m.Event), in.record.Edition >= 2
+	if q := m.request; lost && q != nil && (edition2 || q.orStart == nil || q.orStart.started) {
+		ep.answers.concludeUpdate(q, q.command.(*UpdateRequest), in.record, true)
+		m.request = nil
+	}
+	if m.Number == 0 {
+		return nil
+	}
+	if lost && edition2 { // another run might repeat its effects
+		return partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 	}
 	again, err := partition.WithdrawUpdate(&ep.state, in.addr, u, ep.now.Add(maxAheadOfClock))
 	if again {
@@ -149,7 +160,7 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *mess
 		return err
 	}
 	if ep.state.open.size() < 2*refusalBytes {
-		if refusal, err := partition.RefuseUntaken(&ep.state, in.addr, in.record, t, u); err != nil {
+		if refusal, err := partition.RefuseUntaken(&ep.state, in.addr, in.record, t, m.Event); err != nil {
 			return err
 		} else if refusal != nil {
 			ep.tellReply(in, refusal, true)

@@ -44,6 +44,9 @@ type Instance struct {
 	Sections []int32 `msgpack:",omitempty"`
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []history.Untaken `msgpack:",omitempty"`
+	// HasDroppedEvents is set if events for its ID have found no open run, and are still kept. It is not set in lists,
+	// or if the run has completed.
+	HasDroppedEvents bool `msgpack:",omitempty"`
 	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
 	ToCheck []history.StepToCheck `msgpack:",omitempty"`
 	// KeptForCheck is set if it has ended, and retention leaves it because of these steps.
@@ -158,6 +161,11 @@ func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref In
 	in, err := rd.withDetails(s, addr, ref, rec, add)
 	if err != nil {
 		return Instance{}, err
+	}
+	if rec.Status != history.Completed {
+		if in.HasDroppedEvents, err = partition.HasFailedSignals(s, addr); err != nil {
+			return Instance{}, err
+		}
 	}
 	for _, e := range rec.Earlier {
 		in.Earlier = append(in.Earlier, e.EarlierExecution)

@@ -79,7 +79,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		end := t.Episode.Completion()
 		t.OnlyQueued = ep.onlyQueued(in) || end != nil && end.Failure.NotBegun()
 	}
-	in.extraTurn = false
+	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)

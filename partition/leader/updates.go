@@ -3,6 +3,8 @@ package leader
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -106,7 +108,9 @@ func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
 	case in.record.Status.Ended():
-		l.answers.concludeUpdate(q, r, in.record)
+		// It may be the copy of one that an earlier leader has lost, or that a termination has withdrawn.
+		sent, withdraws := q.identity.Sent, in.record.Edition < 2 && in.record.Status == history.Terminated
+		l.answers.concludeUpdate(q, r, in.record, sent.Before(in.record.Completed) && (withdraws || !sent.After(l.tookOver())))
 		return nil
 	}
 	note := q.startNote(l, in)
@@ -139,18 +143,50 @@ func lateReply(name string) *UpdateReply {
 	}}
 }
 
+// lostUntil returns [partition.Turn].LostUntil. Nothing records a lost turn, but its messages wait again, unless they
+// were lost with their leader.
+func (b *base) lostUntil(r *partition.Record, t partition.Turn) time.Time {
+	forCode := func(m *partition.InboxMessage) bool { return m.Event.Body.Kind() != history.KindExecutionTerminated }
+	switch {
+	case t.Episode.Completion() == nil || t.OnlyQueued:
+		return time.Time{}
+	case r.IsSuspended():
+		return later(r.Suspended, b.tookOver()) // an earlier leader may have lost a resumption
+	case r.IsParked(), !t.ByServer && t.Episode.Decided[0].ID == history.NoID: // the latter replaces what the code has decided
+		return b.now
+	case t.ByServer && (r.Quiet || slices.ContainsFunc(t.Messages, forCode) || slices.ContainsFunc(t.Waiting, forCode)):
+		return b.now
+	}
+	return b.tookOver()
+}
+
+// tookOver returns when this leader has followed another one; zero if it is the first.
+func (b *base) tookOver() time.Time {
+	last := b.clock.ContinuedFrom()
+	if last.IsZero() {
+		return last
+	}
+	return later(last, b.now.Add(-b.uptime))
+}
+
 // concludeUpdate answers an update for an instance that has ended, and remembers the reply. rec is
-// nil if the update was dropped with other messages.
-func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.Record) {
+// nil if the update was dropped with other messages. lost is set if a lost turn may have had it.
+func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.Record, lost bool) {
 	delete(an.pending, q.key())
 	reply := lateReply(r.Name)
 	var first history.ExecutionID
 	if rec != nil {
 		first = rec.StartedAs()
 	}
+	if lost {
+		reply = endedReply(r.Name)
+		if q.identity.Receipt && rec.Edition >= 2 { // a repetition may go only to this run
+			an.remember(q, partition.Answer{Execution: first, Started: true, Code: codeUnhandled})
+		}
+	}
 	err := partition.RecordReply(&an.state, an.addressOf(q), an.keyForm(), first, &history.UpdateCompleted{
 		Request: q.identity.ID, Sent: q.identity.Sent, Name: r.Name, Failure: reply.Failure,
-	}, true)
+	}, reply.Refused)
 	if err != nil {
 		an.broken = err
 	}

@@ -109,6 +109,7 @@ type rewoundTree struct {
 	choice history.Undone
 	guard  *history.Guard
 	guards map[history.InstanceID]*history.Guard // that guarded instances give their children
+	missed []history.InstanceID                  // those that have dropped events
 
 	out       RewindPlan
 	plan      treePlan
@@ -318,6 +319,9 @@ func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	one, sum := f.Rewind, &t.sum
 	t.events += f.Instance.HistoryEvents
+	if f.Instance.HasDroppedEvents {
+		t.missed = append(t.missed, f.Instance.Ref.ID)
+	}
 	sum.Activities += one.Activities
 	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls

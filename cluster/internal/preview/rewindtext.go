@@ -48,6 +48,10 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	if len(sum.Unrepeatable) > 0 {
 		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
 	}
+	if len(t.missed) > 0 {
+		s = append(s, rewindways.DroppedText(root.Ref.Hub, t.missed[0]))
+	}
+	s.count(len(t.missed)-1, "1 other sub-orchestration has dropped events, too.", "%d other sub-orchestrations have dropped events, too.")
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
 	}
