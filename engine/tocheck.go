@@ -2,6 +2,7 @@ package engine
 
 import (
 	"container/list"
+	"slices"
 	"strconv"
 
 	"github.com/reprise-run/reprise/history"
@@ -16,7 +17,7 @@ func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
 // stepList has steps in the order in which they were added. No method costs more if there are many.
 type stepList struct {
 	steps  *list.List            // of history.StepToCheck; nil before the first
-	cached []history.StepToCheck // the result of oldest; nil after a change
+	cached []history.StepToCheck // the result of newest; nil after a change
 }
 
 func (l *stepList) add(step history.StepToCheck) (remove func()) {
@@ -31,25 +32,28 @@ func (l *stepList) add(step history.StepToCheck) (remove func()) {
 	}
 }
 
-func (l *stepList) oldest() []history.StepToCheck {
+// newest returns the newest steps in their order, and counts the others. The oldest would not do: a person may have
+// dismissed them, and they would hide all new ones.
+func (l *stepList) newest() []history.StepToCheck {
 	if l.steps == nil || l.cached != nil {
 		return l.cached
 	}
-	for item := l.steps.Front(); item != nil && len(l.cached) < history.MaxToCheck; item = item.Next() {
+	for item := l.steps.Back(); item != nil && len(l.cached) < history.MaxToCheck; item = item.Prev() {
 		l.cached = append(l.cached, item.Value.(history.StepToCheck))
 	}
+	slices.Reverse(l.cached)
 	if more := l.steps.Len() - len(l.cached); more > 0 {
 		l.cached = append(l.cached, history.StepToCheck{More: int64(more)})
 	}
 	return l.cached
 }
 
-// forEpisode returns the oldest steps if the cluster can store them.
+// forEpisode returns the newest steps if the cluster can store them.
 func (l *stepList) forEpisode(level int) []history.StepToCheck {
 	if level < history.EditionLevel {
 		return nil
 	}
-	return l.oldest()
+	return l.newest()
 }
 
 // KeepInForce notes a step that a saga would undo. If the execution is ended without its code before release is

@@ -27,6 +27,8 @@ func EditionIn(events []Event) int {
 	for _, e := range events {
 		if e.ID == 0 {
 			return EditionOf(e.Body)
+		} else if e.ID > 0 { // a turn asks for each of its decisions
+			break
 		}
 	}
 	return 0

@@ -76,7 +76,7 @@ type Episode struct {
 	Left *LeftEvents
 	// Guarded gives a first episode [Note].Guarded if it has no step to carry that. It needs [EffectsLevel].
 	Guarded bool
-	// ToCheck are the oldest steps that a person must check. InForce are those in a grace, or that sagas would undo; they
+	// ToCheck are the newest steps that a person must check. InForce are those in a grace, or that sagas would undo; they
 	// stay if the execution is ended without its code. Both need [EditionLevel], and are not changed in place.
 	ToCheck, InForce []StepToCheck
 	// NextLocal needs [EditionLevel].

@@ -11,7 +11,7 @@ import (
 // StepToCheck is a step whose effect a person must check, because the code could not settle it. In edition 2, the
 // history of its execution is kept until a person dismisses it with Client.DismissChecks.
 //
-// The status of an instance lists the oldest 20 steps that its code has reported, 20 that a forced end such as a
+// The status of an instance lists the newest 20 steps that its code has reported, 20 that a forced end such as a
 // termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
 //
 // A forced end also lists an activity that was canceled and is still in its grace. It lists a function of Saga.Add
@@ -19,8 +19,8 @@ import (
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
 // turn lists the steps of the new history. A listed step that a guarded rewind takes back stays listed until the code
-// gets its outcome again. One that a rewind redoes stays for good, because the effect of its old call may still exist.
-// A purge deletes the list with the instance.
+// gets its outcome again. One that a rewind redoes stays until it is dismissed, because the effect of its old call may
+// still exist. A purge deletes the list with the instance.
 type StepToCheck struct {
 	// Step names it, such as `activity "card.charge"`.
 	Step string `json:"step,omitempty"`
@@ -33,7 +33,8 @@ type StepToCheck struct {
 	More int64 `json:"more,omitempty"`
 	// Time is when the status began to list it. A step that is listed later has a later time.
 	Time time.Time `json:"time,omitzero" msgpack:",omitempty"`
-	// Key is the idempotency key of an activity. It is empty if the execution was rewound or forked before Time.
+	// Key is the idempotency key of an activity. It is empty if the execution was rewound before Time, or if a fork has
+	// copied the step from its original.
 	Key string `json:"key,omitempty" msgpack:",omitempty"`
 }
 

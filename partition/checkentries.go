@@ -2,42 +2,70 @@ package partition
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-// The code reports all its steps to check in each turn. A step gets its time and its key when it is first listed. Each
-// turn that lists one has a later time than those before it, so a time says exactly what a person has seen.
+// In each turn, the code names its newest steps to check and counts the older ones. A step gets its time and its key
+// when it is first listed. Each turn that lists one has a later time than those before it, so a time says exactly what
+// a person has seen, and the dismissed steps are the oldest.
 
 // report takes the steps of a turn, without those that a person has dismissed. The new ones have no time yet.
-func (c *checks) report(steps []history.StepToCheck) {
-	named, dismissed := slices.Clone(c.named), slices.Clone(c.dismissed)
-	c.named, c.dismissed = nil, nil
-	for _, step := range steps {
-		step.Time, step.Key = time.Time{}, ""
-		take := func(list *[]history.StepToCheck) (old history.StepToCheck, ok bool) {
-			i := slices.IndexFunc(*list, func(s history.StepToCheck) bool {
-				return s.Step == step.Step && s.TaskID == step.TaskID && s.Cause == step.Cause
-			})
-			if i >= 0 {
-				old = (*list)[i]
-				*list = slices.Delete(*list, i, i+1)
-			}
-			return old, i >= 0
+func (c *checks) report(reported []history.StepToCheck) {
+	steps, count := cutCount(reported)
+	named, namedCount := cutCount(c.named)
+	dismissed, dismissedCount := cutCount(c.dismissed)
+	for i := range dismissed {
+		if int64(i) < count.More-dismissedCount.More-namedCount.More && dismissed[i].TaskID == history.NoID {
+			dismissed[i].Step = "" // it is counted now, and a new one may look the same
 		}
-		if old, ok := take(&dismissed); ok {
-			old.More = min(old.More, step.More)
-			if c.dismissed, step.More = append(c.dismissed, old), step.More-old.More; step.More == 0 {
-				continue
-			}
-		}
-		if old, ok := take(&named); ok && step.More <= old.More {
-			step.Time, step.Key = old.Time, old.Key
-		}
-		c.named = append(c.named, step)
 	}
+	find := func(list []history.StepToCheck, step history.StepToCheck) int {
+		return slices.IndexFunc(list, func(s history.StepToCheck) bool {
+			return s.Step == step.Step && s.TaskID == step.TaskID && s.Cause == step.Cause
+		})
+	}
+	// The steps before the first known one were counted, until the code has withdrawn newer ones.
+	known := slices.IndexFunc(steps, func(s history.StepToCheck) bool { return find(dismissed, s) >= 0 || find(named, s) >= 0 })
+	c.named, c.dismissed = nil, nil
+	for i, step := range steps {
+		step.Time, step.Key = time.Time{}, ""
+		if j := find(dismissed, step); j >= 0 {
+			c.dismissed, dismissed = append(c.dismissed, step), slices.Delete(dismissed, j, j+1)
+		} else if j := find(named, step); j >= 0 {
+			c.named = append(c.named, named[j])
+			named = slices.Delete(named, j, j+1)
+		} else if i < known && count.More+int64(i) < dismissedCount.More {
+			c.dismissed = append(c.dismissed, step)
+		} else {
+			c.named = append(c.named, step)
+		}
+	}
+	// What is left of both lists has joined the count, as far as that has room.
+	checked := min(count.More, dismissedCount.More+int64(len(dismissed)))
+	if checked > 0 {
+		c.dismissed = append(c.dismissed, history.StepToCheck{More: checked})
+	}
+	rest := history.StepToCheck{More: count.More - checked}
+	if rest.More <= namedCount.More {
+		rest.Time = namedCount.Time
+	} else if rest.More <= namedCount.More+int64(len(named)) {
+		rest.Time = history.LastListed(append(named, namedCount))
+	}
+	if rest.More > 0 {
+		c.named = append(c.named, rest)
+	}
+}
+
+// cutCount returns a copy of the steps that a list names, and the item that counts the others.
+func cutCount(list []history.StepToCheck) (steps []history.StepToCheck, count history.StepToCheck) {
+	if steps = joinSteps(list); len(steps) > 0 && steps[len(steps)-1].More > 0 {
+		return steps[:len(steps)-1], steps[len(steps)-1]
+	}
+	return steps, count
 }
 
 // stamp gives a time and a key to the steps that have no time. It changes them in place.
@@ -61,8 +89,17 @@ func (c *checks) stamp(s Reader, a Address, r *Record, t Turn, steps []history.S
 		return nil
 	}
 	h := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
-	for events, episode := t.Episode.Decided, r.Episodes; ; {
+	oldest := int32(math.MaxInt32) // of the decisions that were read
+	for events, episode := recordedEvents(t), r.Episodes; ; {
 		for _, e := range slices.Backward(events) {
+			if b, ok := e.Body.(*history.ExecutionRewound); ok && b.Fork != "" {
+				for _, step := range fresh {
+					if step.TaskID < oldest { // it began in the original, with another key
+						step.Key = ""
+					}
+				}
+				return nil
+			}
 			first, key, err := taskKeyOf(r.Execution, e)
 			if err != nil {
 				return err
@@ -72,7 +109,10 @@ func (c *checks) stamp(s Reader, a Address, r *Record, t Turn, steps []history.S
 					step.Key = string(a.Hub) + "/" + string(a.ID) + "/" + key
 				}
 			}
-			if e.ID != history.NoID && e.ID <= lowest {
+			if e.ID == history.NoID {
+				continue
+			}
+			if oldest = e.ID; oldest <= lowest {
 				return nil
 			}
 		}

@@ -150,7 +150,7 @@ func applyItems(s Store, a Address, r *Record, t *Turn) error {
 		t.items = append(t.items, *k.Item)
 	}
 	added, err := publish(s, a, r, t.Episode.Published)
-	if t.items = joinSpans(t.items); len(added) > 0 && cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided)) >= 2 {
+	if t.items = joinSpans(t.items); len(added) > 0 && t.edition(r) >= 2 {
 		t.items = append(t.items, added...)
 	}
 	return err

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -25,7 +24,7 @@ const (
 
 // movesOn reports whether a message can leave the history for the next run. Before edition 2, only updates can.
 func (r *Record) movesOn(e history.Event, t Turn) bool {
-	return startBytes(e) > 0 && (e.Body.Kind() == history.KindUpdateRequested || cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided)) >= 2)
+	return startBytes(e) > 0 && (e.Body.Kind() == history.KindUpdateRequested || t.edition(r) >= 2)
 }
 
 // keepStarts gives the unseen messages their starts back. events are the [recordedEvents] of the turn.

@@ -70,10 +70,10 @@ func (r *Record) noteReleaseNames(t *Turn) error {
 }
 
 // noteHome sets [Record].Home.
-func (r *Record) noteHome(e *history.Episode) {
-	switch {
+func (r *Record) noteHome(t Turn) {
+	switch e := &t.Episode; {
 	case e.Release == 0: // no code has run
-	case e.OnGoWorker && (r.Edition >= 2 || history.EditionIn(e.Decided) >= 2):
+	case e.OnGoWorker && t.edition(r) >= 2:
 		r.Home = e.ReleaseName
 	case !e.OnGoWorker || e.ReleaseName != r.Home: // a child of an earlier edition keeps only its parent's
 		r.Home = ""

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 func noteRelease(r *Record, t Turn) {
 	startsChild := func(e history.Event) bool { return e.Body.Kind() == history.KindSubOrchestrationInstanceCreated }
 	if e := &t.Episode; e.Release != 0 && !t.Ended.IsZero() && (e.OnGoWorker || r.Writer != 0 ||
-		cmp.Or(r.Edition, history.EditionIn(e.Decided)) >= 2 || slices.ContainsFunc(e.Decided, startsChild)) {
+		t.edition(r) >= 2 || slices.ContainsFunc(e.Decided, startsChild)) {
 		r.Writer = e.Release
 	}
 }

@@ -137,7 +137,7 @@ func (r *Record) noteChecks(s Reader, a Address, t Turn) (err error) {
 		return nil
 	}
 	c := r.checks.value()
-	c.kept = c.kept || cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided)) >= 2
+	c.kept = c.kept || t.edition(r) >= 2
 	if t.endsWithoutCode() {
 		c.inForce = slices.Clone(c.inForce)
 		for i := range c.inForce { // only now are they listed
@@ -225,13 +225,18 @@ func (w *rewinding) keepChecks() {
 		}
 	}
 	for _, list := range []*[]history.StepToCheck{&c.named, &c.inForce} {
-		*list = slices.DeleteFunc(slices.Clone(*list), func(step history.StepToCheck) bool {
-			if step.More > 0 && len(c.rewound) > 0 { // the steps that it counts are newer
+		var stay []history.StepToCheck
+		tookOldest := false
+		for i, step := range *list {
+			if step.More > 0 && len(c.rewound) > 0 && (tookOldest || i == 0) { // the rewind may reach those that it counts
 				more += step.More
-				return true
+			} else if takes(step, step.TaskID) {
+				tookOldest = tookOldest || i == 0
+			} else {
+				stay = append(stay, step)
 			}
-			return takes(step, step.TaskID)
-		})
+		}
+		*list = stay
 	}
 	if more > 0 && len(c.rewound) > 0 {
 		c.rewound = append(c.rewound, rewoundCheck{step: &history.StepToCheck{More: more, Time: c.lastNamed}})

@@ -58,7 +58,7 @@ type Turn struct {
 
 // edition returns that of the run, also in its first turn.
 func (t Turn) edition(r *Record) int {
-	return cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided[:min(len(t.Episode.Decided), 1)]))
+	return cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided))
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -126,7 +126,7 @@ type Task struct {
 func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	r.Worker, r.UntriedIn = cmp.Or(t.Episode.Worker, r.Worker), 0
 	noteRelease(r, t)
-	r.noteHome(&t.Episode)
+	r.noteHome(t)
 	if err := r.noteChecks(s, a, t); err != nil {
 		return Effects{}, err
 	}
@@ -204,7 +204,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 	}
-	r.Edition = cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided))
+	r.Edition = t.edition(r)
 	r.Episodes++
 	r.Events += int64(len(events))
 	if !t.ByServer {

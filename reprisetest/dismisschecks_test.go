@@ -162,8 +162,56 @@ func TestBoundsOfDismissedAndKeptSteps(t *testing.T) {
 		s.dismiss(seen)
 		s.bill(9)
 		s.dismiss(seen)
-		s.dismiss(s.want("1 more", 0))
+		s.dismiss(s.want("9", 0))
+		s.bill(slices.Repeat([]int{10}, most)...)
+		seen = s.want(strings.Repeat("10 ", most-1)+"10", 0)
+		s.bill(11)
+		s.want(strings.Repeat("10 ", most-1)+"11 1 more", 0)
+		s.dismiss(seen) // also the step that is only counted by now
+		s.dismiss(s.want("11", 0))
 		s.bill(0)
 		s.want("", 0)
+	})
+}
+
+func TestDismissedStepsHideNoNewOne(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		s := subscribe(t, start)
+		for invoice := 1; invoice <= 2*history.MaxToCheck+1; invoice++ {
+			s.bill(invoice)
+			s.dismiss(s.want(fmt.Sprint(invoice), 0))
+		}
+		s.bill(99, 0)
+		s.want("99", 1)
+	})
+}
+
+// A fork has no key for the steps that it has copied, wherever it begins. Its own steps have theirs.
+func TestKeysOfTheStepsOfAFork(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		s := subscribe(t, start)
+		time.Sleep(time.Second)
+		begun := int(s.want("", 0).HistoryEvents)
+		s.bill(1, -2, 3)
+		for event, end := begun+1, int(s.want("1 -2 3", 0).HistoryEvents); event < end; event++ {
+			id := history.InstanceID(fmt.Sprint("fork-", event))
+			if _, err := s.c.ForkWith(t.Context(), "s", event, client.ForkOptions{ID: id, Undone: history.Undone("").AllowRepeats()}); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.c.RaiseEvent(t.Context(), id, "invoice", history.Payload("4")); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			in, err := s.c.Status(t.Context(), id)
+			if err != nil || len(in.ToCheck) == 0 {
+				t.Fatalf("%s lists %v, %v", id, in.ToCheck, err)
+			}
+			for i, step := range in.ToCheck {
+				invoice, used := s.keys.Load(step.Key)
+				if step.Key != "" && !used || i == len(in.ToCheck)-1 && invoice != 4 {
+					t.Errorf("step %d of %s has the key %q of invoice %v", i, id, step.Key, invoice)
+				}
+			}
+		}
 	})
 }

@@ -374,6 +374,10 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 		return day, err
 	}
 	terminate := func(w *inn) { w.settle(w.c.Terminate(w.t.Context(), w.id, nil)) }
+	dismiss := func(w *inn) {
+		w.settle(w.c.DismissChecks(w.t.Context(), w.id, history.LastListed(w.status().ToCheck)))
+		terminate(w)
+	}
 	for name, c := range map[string]struct {
 		trip   func(*reprise.Orchestration, int) (int, error)
 		then   func(*inn) // nil: the run does not park
@@ -382,6 +386,8 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 		"claimed":               {byDay, nil, 0},
 		"unclaimed, terminated": {byNumber, terminate, 1},
 		"unclaimed, ignored":    {byNumber, func(w *inn) { w.rewind("", "stay.charge") }, 1},
+		"unclaimed, dismissed":  {byNumber, dismiss, 0},
+		"held, dismissed":       {withFallback, dismiss, 0},
 		"held, terminated":      {withFallback, terminate, 1},
 		"held, run again":       {withFallback, func(w *inn) { w.rewind("", "stay.book") }, 0},
 	} {

@@ -32,6 +32,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/jobs"
@@ -332,6 +333,15 @@ func TestSubjectOfJob(t *testing.T) {
 	refused := subjectOf(&reprisev1.StartJobRequest{Change: &reprisev1.Change{Action: "purge"}}, nil)
 	if want := "purge"; refused.Job != want {
 		t.Errorf("%q, want %q", refused.Job, want)
+	}
+}
+
+func TestAuditSaysWhichStepsWereChecked(t *testing.T) {
+	for checks, want := range map[bool]string{true: "checked-until=1970-01-01T00:00:09.123Z", false: ""} {
+		got := subjectOf(&reprisev1.DismissFailedSignalsRequest{InstanceId: "i", Until: wire.FromTime(time.UnixMilli(9123)), Checks: checks}, nil)
+		if got.Change != want || got.Instance != "i" {
+			t.Errorf("got %+v, want %q", got, want)
+		}
 	}
 }
 

@@ -120,6 +120,16 @@ func TestDryRunsKnowStepsToCheck(t *testing.T) {
 	if got := exits(t, cli.ExitOK, "hub set --retain-failed 30m --dry-run"); !strings.Contains(got, "purges 0 failed orchestrations now, and 1 more") {
 		t.Errorf("retention keeps one of the two, and the dry run says %q", got)
 	}
+	try(t, "", strings.Fields("start order --id seen --input 42 --wait")...)
+	for _, c := range [][2]string{
+		{"2000-01-01T00:00:00Z", "dismissed 0, 2 left to check"},
+		{"2200-01-01T00:00:00Z", "dismissed 2, 0 left to check"},
+		{"2200-01-01T00:00:00Z -o json", `"dismissed": 0`},
+	} {
+		if got := exits(t, cli.ExitOK, "checked seen --until "+c[0]); !strings.Contains(got, c[1]) {
+			t.Errorf("checked until %s: got %q, want %q", c[0], got, c[1])
+		}
+	}
 	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order"} {
 		got := exits(t, cli.ExitOK, "purge "+args)
 		if strings.Contains(got, "1 of them have steps to check, which a purge forgets") == strings.Contains(args, "free") {

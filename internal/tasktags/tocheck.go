@@ -66,14 +66,17 @@ func (s *Steps) watch(f *effect) {
 	}
 }
 
-// appendTo names the step in a list, or counts it if that is full.
+// appendTo names the step in a list. If that is full, its oldest step is only counted from then on.
 func (f *effect) appendTo(steps []history.StepToCheck, cause history.CheckCause) []history.StepToCheck {
+	step := history.StepToCheck{Step: f.what, TaskID: f.id, Cause: cause}.Bounded()
 	if len(steps) < history.MaxToCheck {
-		return append(steps, history.StepToCheck{Step: f.what, TaskID: f.id, Cause: cause}.Bounded())
+		return append(steps, step)
 	}
 	if len(steps) == history.MaxToCheck {
 		steps = append(steps, history.StepToCheck{})
 	}
+	copy(steps, steps[1:history.MaxToCheck])
+	steps[history.MaxToCheck-1] = step
 	steps[history.MaxToCheck].More++
 	return steps
 }

@@ -53,3 +53,14 @@ func TestStepsToCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNewestStepsAreNamed(t *testing.T) {
+	const most = history.MaxToCheck
+	var steps []history.StepToCheck
+	for id := range int32(most + 2) {
+		steps = (&effect{id: id}).appendTo(steps, history.OutcomeUnknown)
+	}
+	if len(steps) != most+1 || steps[0].TaskID != 2 || steps[most-1].TaskID != most+1 || steps[most].More != 2 {
+		t.Errorf("got %#v", steps)
+	}
+}

@@ -61,3 +61,12 @@ func TestCompletedRunShowsItsStepsToCheck(t *testing.T) {
 		t.Errorf("the list says %q", got)
 	}
 }
+
+func TestStatusShowsWhereToFindAStep(t *testing.T) {
+	step := history.StepToCheck{Step: "charge", Cause: history.NotUndone, Time: time.Unix(9, 0), Execution: "e1", Key: "shop/i/e1/0"}
+	var out bytes.Buffer
+	err := printStatus(&cli.Program{Stdout: &out}, client.Instance{ID: "i", Status: history.Running, ToCheck: []history.StepToCheck{step}})
+	if want := " listed " + cli.ShownTime(step.Time) + ", execution e1, idempotency key shop/i/e1/0\n"; err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("the status lacks %q: %v\n%s", want, err, &out)
+	}
+}
