@@ -47,6 +47,7 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 		return nil
 	}
 	p.sayIf(n.WithParent > 0, "The job leaves %s of them to the rewinds of their parents. Check afterwards which are still failed.", number(n.WithParent))
+	p.sayIf(n.Uncancels > 0, "%s would forget a cancellation, and do the rest of the work.", count(n.Uncancels, "instance"))
 	p.sayIf(n.MayPark > 0, "%s may stop and need your decision.", count(n.MayPark, "instance"))
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
 		p.sayIf(o != history.ObjectionUndone, "Refused for %s: %s", count(n.Objections[o], "instance"), objectionText(o))

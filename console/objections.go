@@ -16,6 +16,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionAtMostOnce:  "A step that must run at most once may have acted. Ask its service before you allow repeats.",
 	history.ObjectionUnanswered:  "An entity has not answered a call, and may still carry it out. Wait for that, or take the operation back before you allow repeats.",
 	history.ObjectionChildGone:   "A sub-orchestration was purged. It would start from the beginning, and repeat all that it has done.",
+	history.ObjectionCanceled:    "A run that was canceled would forget that, and do the rest of its work. Allow repeats only if you want that.",
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
 	history.ObjectionStreams:     "Streams would get some of their items again.",
 	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",

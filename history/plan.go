@@ -168,6 +168,7 @@ const (
 	ObjectionAtMostOnce  Objection = "at-most-once"
 	ObjectionUnanswered  Objection = "unanswered"
 	ObjectionChildGone   Objection = "child-gone"
+	ObjectionCanceled    Objection = "canceled"    // the run was canceled before it failed, and would forget that
 	ObjectionInterrupted Objection = "interrupted" // the run was ended before its code went on from the last rewind
 	ObjectionStreams     Objection = "streams"     // streams would get their items again
 	ObjectionFork        Objection = "fork"        // a fork repeats the later steps of its original
@@ -179,7 +180,7 @@ const (
 // Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
 func (o Objection) Overrulable() bool {
 	switch o {
-	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
+	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
 		return true
 	}
 	return false

@@ -82,6 +82,7 @@ func (r *Record) Guard() *history.Guard {
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
 	options := rewind.Options{Choice: o.Undone, Guard: o.Guard, OnWorker: r.Worker != nil, WasGuarded: r.guard != nil}
+	options.KeepsCancellation = r.Edition >= 2 && !o.WithParent
 	if o.Guard == nil && (r.Edition >= 2 || r.guard != nil) {
 		options.Guard = &history.Guard{}
 	}

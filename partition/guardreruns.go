@@ -35,6 +35,14 @@ func (w *rewinding) keepReruns() error {
 		if w.r.guard.claims == nil && !step.IsDormant() {
 			continue
 		}
+		if d := step.Activity; d != nil {
+			intent, _ := history.IntentOf(d.Body)
+			k := kept{Intent: intent, Input: history.PayloadOf(d.Body), Mark: step.Mark}
+			if err := keepBeside(w, w.r, intentPrefix(w.a, intent), d.ID, k, inline); err != nil {
+				return err
+			}
+			continue
+		}
 		stack := rerunStack(w.a, w.r, step.Step, step.Input)
 		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), kept{Mark: step.Mark}, inline); err != nil {
 			return err

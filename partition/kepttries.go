@@ -50,7 +50,7 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 			return shared, nil
 		}
 	}
-	if own == nil || len(own.Outcome) > 0 && own.TaskKey == "" { // a settled failure has both
+	if own == nil || own.TaskKey == "" && (len(own.Outcome) > 0 || own.Mark != nil) { // a settled failure has both, a redone step neither
 		return own, nil
 	}
 	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome, Mark: own.Mark.Claimed()}, rows.UnsplitBytes)

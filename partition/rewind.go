@@ -56,6 +56,8 @@ type RewindOptions struct {
 	Asked *history.ExecutionStarted
 	// Guard needs [history.EditionLevel]. Runs of edition 2 are guarded without it.
 	Guard *history.Guard
+	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
+	WithParent bool
 
 	forecast bool // nothing will be written
 }
@@ -108,6 +110,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.shorten(); err != nil {
 		return fx, err
 	}
+	w.recallCancellation()
 	if err := w.keepTries(); err != nil {
 		return fx, err
 	}
@@ -184,6 +187,20 @@ func (w *rewinding) shorten() error {
 	r.recallLooks(w.Past.Rows[:w.Cut])
 	r.setHistorySize(w.sizes[w.Cut])
 	return r.recallUntaken(w.Past.Rows[:w.Cut])
+}
+
+// recallCancellation lets the record show a cancellation that a guarded rewind keeps.
+func (w *rewinding) recallCancellation() {
+	if w.Guard == nil {
+		return
+	}
+	for _, events := range w.Past.Rows[:w.Cut] {
+		for _, e := range events {
+			if b, ok := e.Body.(*history.ExecutionCancelRequested); ok && w.r.CancelRequested.IsZero() {
+				w.r.CancelRequested, w.r.CancelReason = e.Time, b.Reason
+			}
+		}
+	}
 }
 
 // measure sets what the record says about the length and the edition of the history.

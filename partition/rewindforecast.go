@@ -34,6 +34,8 @@ type RewindForecast struct {
 	NeedsRepeats bool `msgpack:",omitempty"`
 	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
 	Interrupted bool `msgpack:",omitempty"`
+	// Uncancels is set if a run of edition 2 has failed after a cancellation, and would forget that.
+	Uncancels bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	// Plan is set even if the rewind is refused. For an instance that still claims its steps, nothing else is set.
@@ -50,6 +52,8 @@ type WantedChild struct {
 	Conditional bool // as in [history.Rerun]
 	// MustExist is set if it may have run, and the history of its parent is guarded. A new start would repeat its effects.
 	MustExist bool `msgpack:",omitempty"`
+	// Canceled is set if its parent has asked it to end.
+	Canceled bool `msgpack:",omitempty"`
 }
 
 // Is reports whether the instance that has the child's ID now is that child.
@@ -72,13 +76,14 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
 	f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
 	f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
+	f.Uncancels = w.Uncancels && r.Edition >= 2
 	f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
 	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 		f.QueueAge = r.QueueAge()
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
-	ran := w.Past.ChildrenThatRan()
+	ran, canceled := w.Past.ChildrenThatRan(), w.Past.CanceledChildren()
 	for _, d := range w.Past.InDecidedOrder() {
 		if d.Skipped || d.Void && d.Undo != nil || refusedCall(r, d.Event) != nil {
 			continue
@@ -100,7 +105,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
-					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance]})
+					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance], Canceled: canceled[b.Instance]})
 			}
 		}
 	}

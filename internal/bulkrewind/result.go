@@ -16,13 +16,15 @@ type Result struct {
 	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
 	Undone  int64 `json:"undone"`
 	Refused int64 `json:"refused"`
-	// NeedRepeats counts all whose rewind would be refused only because a step might act twice.
+	// NeedRepeats counts all whose rewind would be refused only because repeats are not allowed.
 	NeedRepeats int64 `json:"needRepeats,omitempty"`
 	// Objected counts all whose plan has objections, and Objections those with each code.
 	Objected   int64                       `json:"objected,omitempty"`
 	Objections map[history.Objection]int64 `json:"objections,omitempty"`
 	// MayPark counts the others that have a step which may need a decision.
 	MayPark int64 `json:"mayPark,omitempty"`
+	// Uncancels counts those without objections that would forget a cancellation.
+	Uncancels int64 `json:"uncancels,omitempty"`
 	// Unguarded counts the plans without a guard.
 	Unguarded int64 `json:"-"`
 	// Unplanned counts the previews that have no plan, as those of release 0.5.
@@ -75,6 +77,9 @@ func (n *Result) add(preview history.Preview, g *history.Guard) {
 	n.Parked = n.Parked || p.Stage == history.PlanParked
 	if !p.Guarded {
 		n.Unguarded++
+	}
+	if p.Point == history.PointEnded && len(p.Objections) == 0 {
+		n.Uncancels++
 	}
 	for _, code := range p.Objections {
 		n.Objections[code]++

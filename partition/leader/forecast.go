@@ -143,7 +143,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: hubGuard(rd.cfg.Hub(addr.Hub), rec, req.Guard)}
+		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: hubGuard(rd.cfg.Hub(addr.Hub), rec, req.Guard), WithParent: child != nil}
 		if rd.cfg.atLevel(history.EffectsLevel) {
 			o.Form = partition.WithNotes
 		}

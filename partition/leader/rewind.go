@@ -220,7 +220,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
-		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard}
+		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard, WithParent: true}
 		if note.Asked {
 			o.Asked = rewound.Start
 		}

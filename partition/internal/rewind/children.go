@@ -59,3 +59,14 @@ func (p *Past) ChildrenThatRan() map[history.InstanceID]bool {
 	}
 	return ran
 }
+
+// CanceledChildren returns the IDs of the children that the code has asked to end.
+func (p *Past) CanceledChildren() map[history.InstanceID]bool {
+	canceled := make(map[history.InstanceID]bool)
+	for _, d := range p.Decisions {
+		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && max(d.askedRow, d.CanceledRow) >= 0 {
+			canceled[b.Instance] = true
+		}
+	}
+	return canceled
+}

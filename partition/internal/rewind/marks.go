@@ -126,7 +126,8 @@ func (w *Plan) markSteps() {
 	p := w.Past
 	order, undos, ending := p.order(), p.undosByStep(), w.ending()
 	chains := w.chains()
-	var failed *int32 // the step to which the run goes back
+	var failed *int32        // the step to which the run goes back
+	keptUndo := int32(never) // the first undo so far that the history loses only because an earlier step is redone
 	w.marks = make(map[*Decision]*Mark)
 	for i, s := range w.steps {
 		last := s.last()
@@ -136,8 +137,10 @@ func (w *Plan) markSteps() {
 		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
 			m.Step.Before, m.Step.Failure = history.WasUndone, ""
 		}
-		if undo := s[0].Undo; undo != nil && p.RowOf(undo.Since) >= w.Cut {
+		if undo := s[0].Undo; undo != nil && w.forgets(p, undo, w.Options) {
 			m.Step.Reason = history.ReasonUndoForgotten
+		} else if undo != nil && p.RowOf(undo.Since) >= w.Cut && s.mayHaveActed() {
+			keptUndo = min(keptUndo, s.number())
 		}
 		if last.Skipped || last.Void && u == nil {
 			continue
@@ -159,6 +162,11 @@ func (w *Plan) markSteps() {
 			m.after = u.Since
 		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
 			m.after, m.Failure = min(m.after, u.Since), nil
+		} else if undo := s[0].Undo; undo != nil && !m.IsForgottenUndo() { // its saga goes on with the other undos in any case
+			by := p.undoing[undo.Since].By
+			m.after = max(m.after, by[len(by)-1].ID+1)
+		} else { // code that does not claim that undo relies on its step
+			m.after = min(m.after, keptUndo)
 		}
 		passed := !ending.wanted(s) // the code may have gone past it, whatever has woken it
 		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) && !(w.reruns(s) && s.surrounds(w.steps[i+1:])) {
@@ -241,6 +249,9 @@ type Rerun struct {
 	*Mark
 	// Input is a hash of it. It is 0 if the name is enough, because no step in force has that name.
 	Input uint64
+	// Activity is the first try of a redone activity whose input matters. Only the code can compare that, so it needs a
+	// row like a kept step.
+	Activity *Decision
 }
 
 // Reruns returns those of a guarded rewind, in their order.
@@ -255,6 +266,9 @@ func (w *Plan) Reruns() (all []Rerun) {
 		if retried || m.Again && d.Row >= w.Cut && (d.Void || m.Step.Kind == history.StepCall) {
 			if all = append(all, Rerun{Mark: m}); retried || inForce[m.Step.Name] {
 				all[len(all)-1].Input = d.request().input
+			}
+			if d.Void && d.Row >= w.Cut && m.Step.Kind == history.StepActivity && inForce[m.Step.Name] {
+				all[len(all)-1].Activity = d
 			}
 		}
 	}

@@ -57,6 +57,15 @@ func (r *refusal) add(code history.Objection, text string) {
 	}
 }
 
+// whyCanceled objects to a rewind after which a canceled run would go on with its work.
+func (w *Plan) whyCanceled() string {
+	if !w.KeepsCancellation || !w.Uncancels {
+		return ""
+	}
+	return "it was canceled before it failed, and would forget that and do the rest of its work; " +
+		"finish its cleanup by hand, or add --allow-repeats to take the cancellation back"
+}
+
 // whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped
 // the updates and failures that were returned to the inbox, and the steps that waited for a place.
 func (w *Plan) whyInterrupted() string {

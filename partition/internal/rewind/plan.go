@@ -12,6 +12,8 @@ import (
 type Options struct {
 	Choice history.Undone
 	Guard  *history.Guard // nil: the rewind is not guarded
+	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
+	KeepsCancellation bool
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
 	OnWorker bool
 	// WasGuarded is set if the run has had a guarded rewind before.
@@ -79,6 +81,7 @@ func (w *Plan) Settle(e Earlier) error {
 	if w.WaitsAgain != nil {
 		w.WaitsAgain.Outcome = nil
 	}
+	r.add(history.ObjectionCanceled, w.whyCanceled())
 	// The first objections need each try with its own outcome.
 	r.add(history.ObjectionInterrupted, w.whyInterrupted())
 	guess(w.whyDated)

@@ -19,6 +19,8 @@ type Way struct {
 	Undone   []*Undo // those that the code forgets
 	// WaitsAgain is the expired wait that gets its whole time again, or nil.
 	WaitsAgain *Decision
+	// Uncancels is set if the run has failed after a cancellation, which it forgets.
+	Uncancels bool
 
 	point history.PlanPoint
 	from  *Decision // nil: no step is the point
@@ -38,11 +40,16 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	w.failedIn = w.Cut
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	for _, u := range newest {
-		if p.RowOf(u.Since) < w.Cut || !u.MayHaveActed() {
+		if !w.forgets(p, u, o) || !u.MayHaveActed() {
 			continue
 		}
 		if w.Undone = append(w.Undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
 			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
+		}
+	}
+	if p.canceledIn() >= w.Cut {
+		if w.Uncancels = true; w.point == history.PointFailedStep {
+			w.point = history.PointEnded
 		}
 	}
 	err := RefuseUndone(w.Undone, choice)
@@ -50,6 +57,16 @@ func (p *Past) WayBack(o Options) (Way, error) {
 		err = Refuse(history.ObjectionKeepOnly, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
 	}
 	return w, cmp.Or(fromErr, err)
+}
+
+// forgets reports whether the code forgets an undo, and so takes its step for one in force. An undo from before the failure
+// is a part of the run's work. With a guard, the code must claim it like any other step. Without one, nothing would
+// notice if it did not.
+func (w *Way) forgets(p *Past, u *Undo, o Options) bool {
+	if o.Guard != nil {
+		return p.RowOf(u.Since) >= w.failedIn
+	}
+	return p.RowOf(u.Since) >= w.Cut
 }
 
 // wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it
@@ -82,6 +99,11 @@ func (p *Past) wayToFailure(o Options) Way {
 	named, rest, matters := p.wrapped(failures), "", false
 	if o.readsText() {
 		named, rest = p.printed(failures)
+	}
+	if o.KeepsCancellation && p.canceledIn() == canceled {
+		if i := slices.IndexFunc(failures, func(d *Decision) bool { return named[d] && p.failedIn(d) > canceled }); i >= 0 { // its cleanup has failed
+			return Way{Cut: max(p.failedIn(failures[i]), p.forkedIn), point: history.PointFailedStep, from: failures[i]}
+		}
 	}
 	for _, d := range slices.Backward(failures) {
 		if named[d] || d.EndedIn() >= settled && (o.Guard == nil || !d.lastTry().HasResult()) {
@@ -132,6 +154,22 @@ func (p *Past) failures() (all []*Decision, canceled int64) {
 		}
 	}
 	return all, canceled
+}
+
+// OverrunReason begins the reason of the cancellation with which the server lets a run fail. A rewind is meant to take that back.
+const OverrunReason = "it has exceeded a limit: "
+
+// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1.
+func (p *Past) canceledIn() int64 {
+	if p.End.Status != history.Failed {
+		return -1
+	}
+	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool {
+		return slices.ContainsFunc(events, func(e history.Event) bool {
+			b, ok := e.Body.(*history.ExecutionCancelRequested)
+			return ok && !strings.HasPrefix(b.Reason, OverrunReason)
+		})
+	}))
 }
 
 // settled returns the episode after the last one in which the code went on while nothing ran. It has failed in

@@ -30,11 +30,14 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 			p.Note("%d of them would be refused: %s", n.Objections[o], rewindways.ObjectionText(o))
 		}
 	}
-	if n.NeedRepeats > n.Objections[history.ObjectionUnguarded] {
+	if n.NeedRepeats > n.Objections[history.ObjectionUnguarded]+n.Objections[history.ObjectionCanceled] {
 		p.Note("in all, %d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
 	}
 	if n.Unplanned > 0 && len(n.Steps) > 0 {
 		p.Note("%d of them have no plan, so the table lacks their steps; plans and guards need a finished upgrade", n.Unplanned)
+	}
+	if n.Uncancels > 0 {
+		p.Note("%d of them were canceled, and would forget that and do the rest of their work", n.Uncancels)
 	}
 	if n.MayPark > 0 {
 		p.Note("%d of them may need a decision", n.MayPark)

@@ -1,0 +1,155 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
+)
+
+// sellLot holds two deposits, and sells an hour later.
+func sellLot(o *reprise.Orchestration, s *reprise.Saga) error {
+	for _, deposit := range []string{"a", "b"} {
+		if _, err := reprise.Step(o, s, kioskDo, kioskUndo, deposit).Await(o); err != nil {
+			return err
+		}
+	}
+	if err := o.Sleep(time.Hour); err != nil {
+		return err
+	}
+	_, err := kioskDo.Call(o, "sell")
+	return err
+}
+
+// withdraws starts "order", cancels an instance a minute later, and repairs the service when the order has failed.
+func (w *kiosk) withdraws(root reprise.Orchestrator[reprise.None, reprise.None], id history.InstanceID, effects string) {
+	w.t.Helper()
+	if _, err := client.Run(w.t.Context(), w.Client(), root, reprise.None{}, client.WithID("order")); err != nil {
+		w.t.Fatal(err)
+	}
+	time.Sleep(time.Minute)
+	w.ends("order", client.Cancel(w.t.Context(), w.Client(), id, client.Reason("withdrawn")), history.Failed, effects)
+	w.breaks()
+}
+
+func (w *kiosk) dryRunOfAll(change client.Change) bulkrewind.Result {
+	w.t.Helper()
+	n, err := bulkrewind.Count(w.t.Context(), w.Client(), client.Filter{}, change, 0)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return n
+}
+
+func TestRewindKeepsACancellation(t *testing.T) {
+	for name, c := range map[string]struct {
+		broken        []string
+		before, after string
+	}{
+		"the first undo has failed": {[]string{"-b"}, "a b -a", "-b"},
+		"the last undo has failed":  {[]string{"-a"}, "a b -b", "-a"},
+		"both have failed":          {[]string{"-a", "-b?"}, "a b", "-b -a"},
+	} {
+		for _, choice := range []history.Undone{"", history.RedoUndone.AllowRepeats()} {
+			t.Run(name+"/"+string(choice), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, sellLot, c.broken...)
+					w.withdraws(kioskOrder, "order", c.before)
+					w.changesAll(client.Filter{}, client.Change{Action: history.Rewind, Undone: choice}, 1, 0, 0)
+					w.ends("order", nil, history.Canceled, c.after)
+				})
+			})
+		}
+	}
+}
+
+func TestRewoundRunShowsItsCancellation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			if _, err := reprise.Step(o, s, kioskDo, kioskUndo.With(reprise.Retry(2, time.Hour)), "a").Await(o); err != nil {
+				return err
+			}
+			return o.Sleep(time.Hour)
+		}, "-a")
+		w.withdraws(kioskOrder, "order", "a")
+		w.breaks("-a")
+		err := w.rewind("")
+		if in, unread := w.Client().Status(t.Context(), "order"); err != nil || unread != nil || in.Status != history.Running || in.CancelReason != "withdrawn" {
+			t.Errorf("%+v, %v, %v", in, err, unread)
+		}
+	})
+}
+
+func TestRewindThatForgetsACancellation(t *testing.T) {
+	rewind, allowed := client.Change{Action: history.Rewind}, client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()}
+	ownError := func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		if o.Sleep(time.Hour) != nil {
+			return errors.New("no sale")
+		}
+		_, err := kioskDo.Call(o, "sell")
+		return err
+	}
+	t.Run("is refused in edition 2", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, ownError)
+			w.withdraws(kioskOrder, "order", "")
+			w.refused(w.rewind(""), "take the cancellation back")
+			if n := w.dryRunOfAll(rewind); n.Objections[history.ObjectionCanceled] != 1 || n.Uncancels != 0 {
+				t.Errorf("dry run: %+v", n)
+			}
+			w.changesAll(client.Filter{}, rewind, 0, 0, 1)
+			if n := w.dryRunOfAll(allowed); n.Objected != 0 || n.Uncancels != 1 {
+				t.Errorf("dry run that allows repeats: %+v", n)
+			}
+			w.ends("order", w.rewind(allowed.Undone), history.Completed, "sell")
+		})
+	})
+	t.Run("is counted in edition 1", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, sellLot, "-a", "-b")
+			w.withdraws(kioskOrder, "order", "a b")
+			if n := w.dryRunOfAll(rewind); n.Objected != 0 || n.Uncancels != 1 {
+				t.Errorf("dry run: %+v", n)
+			}
+			w.ends("order", w.rewind(""), history.Completed, "sell")
+		})
+	})
+}
+
+// A parent may take back its own cancellation of a child, but not that of somebody else.
+func TestRewindOfAParentAndACanceledChild(t *testing.T) {
+	parent := reprise.NewOrchestrator[reprise.None, reprise.None]("auction")
+	auction := func(t *testing.T, broken ...string) *kiosk {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, parent, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			lot := kioskOrder.Start(o, in, reprise.ChildID("lot"))
+			if slices.Contains(broken, "advertise") {
+				if _, err := kioskDo.Call(o, "advertise", reprise.Retry(2, time.Minute)); err != nil {
+					return in, err
+				}
+			}
+			return lot.Await(o)
+		})
+		return newKioskIn(r, t, startInNode, sellLot, broken...)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := auction(t, "-a", "-b")
+		w.withdraws(parent, "lot", "a b")
+		w.refused(w.rewind(""), `"lot" was canceled before it failed`)
+		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "sell")
+	})
+	synctest.Test(t, func(t *testing.T) {
+		w := auction(t, "-a", "-b", "advertise")
+		w.fails(parent, "a b")
+		w.breaks()
+		w.ends("order", w.rewind(""), history.Completed, "advertise sell")
+	})
+}
