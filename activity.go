@@ -81,6 +81,9 @@ func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []A
 		task := &history.TaskScheduled{
 			Name: name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
 		}
+		if f.unlisted() {
+			o.h.Unlist(task)
+		}
 		if o.h.Recall(task, recorded); first == nil {
 			compareInput(o, task, inType)
 			first = o.h.Schedule(task, settled)

@@ -59,7 +59,6 @@ func (a *attempts) requestEnd(reason string) {
 		a.future.trail.notBegun = true
 		a.fail(nil)
 	case a.about.Kind == history.WaitsForActivity:
-		a.keepInDoubt()
 		a.o.h.RequestTaskCancel(a.current, reason, cmp.Or(a.future.trail.grace, a.o.grace()))
 	case a.about.Kind == history.WaitsForChild:
 		a.o.h.RequestCancel(a.current, reason)
@@ -108,9 +107,7 @@ func (a *attempts) fail(last error) {
 	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {
 		t.watchAll(a.o)
 	}
-	if t.unclear && a.about.Kind == history.WaitsForActivity {
-		a.keepInDoubt()
-	}
+	a.keepInDoubt()
 	t.whenEnded(func() { a.conclude(remote, aborted) })
 }
 

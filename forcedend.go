@@ -1,9 +1,13 @@
 package reprise
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // The cluster may end a run without its code: after a termination, or for a limit. Then it names the steps that sagas
-// would have undone. Nothing here decides anything, so it is the same for all histories.
+// would have undone, and the open activities. Nothing here decides anything.
 
 // errOverrun replaces the success of a run that must fail; see [engine.Handle.MustFail].
 var errOverrun = errors.New("its result was dropped")
@@ -49,9 +53,17 @@ func releaseSteps(steps ...sagaStep) {
 	}
 }
 
-// keepInDoubt has a forced end name an activity that is in its grace. A saga names its own steps.
+// unlisted reports whether the leader must leave an activity out at a forced end. It knows by their IDs which
+// ones the code reports itself, except those that are only counted.
+func (f *future) unlisted() bool {
+	return f.call != nil && (f.isExempt() || (f.hasUndo || f.call.inDoubt) && f.o.h.InForceIsFull())
+}
+
+// keepInDoubt has a forced end name an activity whose call goes on after an unclear failure, in a grace or with a retry.
+// The leader's rows no longer tell of that attempt. A saga names its own steps.
 func (a *attempts) keepInDoubt() {
-	if f := a.future; !a.inDoubt && !f.noEffect && f.step == nil && !f.o.scope.inBackground() {
+	f := a.future
+	if f.call != nil && f.trail.unclear && a.about.Kind == history.WaitsForActivity && !a.inDoubt && !f.hasUndo && !f.isExempt() {
 		a.inDoubt = true
 		f.waiters = append(f.waiters, a.o.h.KeepInDoubt(f.taskID, f.what))
 	}

@@ -247,6 +247,7 @@ func (a *attempts) ended(p *engine.Promise) {
 			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })
 			a.o.h.AllowJitter(a.current, wait.jitter)
 			a.report(a.count+1, due)
+			a.keepInDoubt()
 			return
 		}
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 // NoEffect says that an activity only reads. If its outcome stays unknown, as when it loses a race, the status does not ask
-// a person to check it. You may add the option while runs are open.
+// a person to check it. You may add the option while runs are open; a termination still lists a call that
+// began without it.
 func NoEffect() ActivityOption {
 	return activityOption(func(s *activityOptions) { s.noEffect = true })
 }
@@ -39,7 +40,7 @@ func (r *running) askForCheck(step history.StepToCheck, namedBy error) *check {
 
 // askForCheck names the call of the future, unless that has no effect which matters.
 func (f *future) askForCheck(cause history.CheckCause) {
-	if f.withdrawCheck(); f.noEffect || !f.hasUndo && f.o.scope.inBackground() {
+	if f.withdrawCheck(); f.isExempt() {
 		return
 	}
 	var namedBy error
@@ -49,6 +50,9 @@ func (f *future) askForCheck(cause history.CheckCause) {
 	f.check = f.o.askForCheck(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: cause}, namedBy)
 	f.check.by = f.by
 }
+
+// isExempt reports whether nobody needs to check the call, whatever its outcome is.
+func (f *future) isExempt() bool { return f.noEffect || !f.hasUndo && f.o.scope.inBackground() }
 
 func (f *future) withdrawCheck() {
 	if f.check != nil {

@@ -27,6 +27,8 @@ type coroutine struct {
 
 	purpose purpose
 	panic   runningPanic
+	// unlisted is set from [Handle.Unlist] until the decision.
+	unlisted *history.TaskScheduled
 }
 
 // CoroutinePanic is the value with which the orchestrator panics, where it waits, after

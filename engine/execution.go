@@ -319,7 +319,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
-		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
+		ToCheck: x.toCheck.forEpisode(x.level, true), InForce: x.inForce.forEpisode(x.level, false), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
 	}
 }
 

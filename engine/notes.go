@@ -169,6 +169,8 @@ func (x *Execution) annotate(e *history.Event) {
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
 	task, _ := e.Body.(*history.TaskScheduled)
 	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
+	unlisted := task != nil && x.current.unlisted == task && !x.replay.active && x.level >= history.EditionLevel
+	x.current.unlisted = nil
 	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted)
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
@@ -176,7 +178,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
 		clockRead, guarded = 0, false
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -187,7 +189,7 @@ func (x *Execution) annotate(e *history.Event) {
 		}
 	}
 	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
-	if note.Guarded = guarded; local {
+	if note.Guarded, note.Unlisted = guarded, unlisted; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}
 		}

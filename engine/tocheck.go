@@ -17,7 +17,7 @@ func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
 // stepList has steps in the order in which they were added. No method costs more if there are many.
 type stepList struct {
 	steps  *list.List            // of history.StepToCheck; nil before the first
-	cached []history.StepToCheck // the result of newest; nil after a change
+	cached []history.StepToCheck // the result of some; nil after a change
 }
 
 func (l *stepList) add(step history.StepToCheck) (remove func()) {
@@ -32,28 +32,35 @@ func (l *stepList) add(step history.StepToCheck) (remove func()) {
 	}
 }
 
-// newest returns the newest steps in their order, and counts the others. The oldest would not do: a person may have
-// dismissed them, and they would hide all new ones.
-func (l *stepList) newest() []history.StepToCheck {
+// some returns the newest or the oldest steps in their order, and counts the others. Steps to check need the newest: a
+// person may have dismissed the oldest, and they would hide all new ones. Steps in force need the oldest, so that one
+// which is named stays named; see [Handle.InForceIsFull].
+func (l *stepList) some(newest bool) []history.StepToCheck {
 	if l.steps == nil || l.cached != nil {
 		return l.cached
 	}
-	for item := l.steps.Back(); item != nil && len(l.cached) < history.MaxToCheck; item = item.Prev() {
+	item, next := l.steps.Front(), (*list.Element).Next
+	if newest {
+		item, next = l.steps.Back(), (*list.Element).Prev
+	}
+	for ; item != nil && len(l.cached) < history.MaxToCheck; item = next(item) {
 		l.cached = append(l.cached, item.Value.(history.StepToCheck))
 	}
-	slices.Reverse(l.cached)
+	if newest {
+		slices.Reverse(l.cached)
+	}
 	if more := l.steps.Len() - len(l.cached); more > 0 {
 		l.cached = append(l.cached, history.StepToCheck{More: int64(more)})
 	}
 	return l.cached
 }
 
-// forEpisode returns the newest steps if the cluster can store them.
-func (l *stepList) forEpisode(level int) []history.StepToCheck {
+// forEpisode returns some steps if the cluster can store them.
+func (l *stepList) forEpisode(level int, newest bool) []history.StepToCheck {
 	if level < history.EditionLevel {
 		return nil
 	}
-	return l.newest()
+	return l.some(newest)
 }
 
 // KeepInForce notes a step that a saga would undo. If the execution is ended without its code before release is
@@ -69,6 +76,19 @@ func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {
 // KeepInDoubt is like [Handle.KeepInForce] for a step whose outcome is unknown so far.
 func (h *Handle) KeepInDoubt(id int32, what string) (release func()) {
 	return h.x.inForce.add(history.StepToCheck{Step: what, TaskID: id, Cause: history.OutcomeUnknown})
+}
+
+// InForceIsFull reports whether a further step of [Handle.KeepInForce] would only be counted.
+func (h *Handle) InForceIsFull() bool {
+	return h.x.inForce.steps != nil && h.x.inForce.steps.Len() >= history.MaxToCheck
+}
+
+// Unlist sets [history.Note].Unlisted for a task that is scheduled next.
+func (h *Handle) Unlist(task *history.TaskScheduled) {
+	h.checkUse("start something")
+	if !h.x.unwinding {
+		h.x.current.unlisted = task
+	}
 }
 
 // keepLocalInForce is [Handle.KeepInForce] for a step whose first attempt runs inside [Handle.Do], where the episode may end.

@@ -76,8 +76,9 @@ type Episode struct {
 	Left *LeftEvents
 	// Guarded gives a first episode [Note].Guarded if it has no step to carry that. It needs [EffectsLevel].
 	Guarded bool
-	// ToCheck are the newest steps that a person must check. InForce are those in a grace, or that sagas would undo; they
-	// stay if the execution is ended without its code. Both need [EditionLevel], and are not changed in place.
+	// ToCheck are the newest steps that a person must check. InForce are open calls with an unclear attempt, and steps
+	// that sagas would undo; they stay if the execution is ended without its code.
+	// Both need [EditionLevel], and are not changed in place.
 	ToCheck, InForce []StepToCheck
 	// NextLocal needs [EditionLevel].
 	NextLocal *NextLocal

@@ -77,6 +77,9 @@ type Note struct {
 	// either has woken. Both are only set if the rewind has kept items of streams, and need [EditionLevel].
 	Returned int
 	Again    bool
+	// Unlisted is set on a [TaskScheduled] that the leader does not add to the steps to check at a forced end: its effect
+	// does not matter, or [Episode].InForce only counts it. It needs [EditionLevel].
+	Unlisted bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -226,7 +229,7 @@ func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
-		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again))
+		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -266,6 +269,7 @@ func (n *Note) fields(c *pack.Codec) {
 	list(c, &n.Published)
 	pack.Number(c, &n.Returned)
 	c.Bool(&n.Again)
+	c.Bool(&n.Unlisted)
 }
 
 // bodyField stores a body that may be nil.

@@ -11,11 +11,12 @@ import (
 // StepToCheck is a step whose effect a person must check, because the code could not settle it. In edition 2, the
 // history of its execution is kept until a person dismisses it with Client.DismissChecks.
 //
-// The status of an instance lists the newest 20 steps that its code has reported, 20 that a forced end such as a
+// The status of an instance lists the newest 20 steps that its code has reported, 40 that a forced end such as a
 // termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
 //
-// A forced end also lists an activity that was canceled and is still in its grace. It lists a function of Saga.Add
-// only if the saga also has a Step or a function of Saga.OnFailure, or has begun to undo.
+// A forced end lists the steps of open sagas. In edition 2, it also lists each activity that may have begun, and whose
+// outcome the code has not got. It lists a function of Saga.Add only if the saga also has a Step or a function of
+// Saga.OnFailure, or has begun to undo.
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
 // turn lists the steps of the new history. A listed step that a guarded rewind takes back stays listed until the code
@@ -51,7 +52,8 @@ type CheckCause string
 const (
 	// OutcomeUnknown: the step may have acted, or may still do so.
 	OutcomeUnknown CheckCause = "outcome-unknown"
-	// UnseenSuccess: the step has succeeded after a cancellation or a lost race, and the code has not dealt with that.
+	// UnseenSuccess: the step has succeeded after a cancellation or a lost race, or before a forced end, and the code
+	// has not dealt with that.
 	UnseenSuccess CheckCause = "unseen-success"
 	// UnseenFailure: the step of a saga has failed, and the saga has succeeded without a look at that.
 	UnseenFailure CheckCause = "unseen-failure"

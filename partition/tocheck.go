@@ -26,7 +26,8 @@ const checksShownDays = 7
 type checks struct {
 	// earlier are from before the instance continued as new, or was restarted or rewound.
 	earlier []history.StepToCheck
-	// named and inForce are the ToCheck and InForce of the last [history.Episode] of the code.
+	// named and inForce are the ToCheck and InForce of the last [history.Episode] of the code. A forced end adds to
+	// inForce; see [ListOpenActivities].
 	named, inForce []history.StepToCheck
 	// dismissed are steps that the code still names, and that a person has checked.
 	dismissed []history.StepToCheck

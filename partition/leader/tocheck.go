@@ -1,6 +1,21 @@
 package leader
 
-import "github.com/reprise-run/reprise/partition"
+import (
+	"cmp"
+
+	"github.com/reprise-run/reprise/partition"
+)
+
+// listOpen adds the open activities to the steps to check if a turn ends the run without its code.
+func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*message) error {
+	if t.Episode.Completion() == nil {
+		return nil
+	}
+	t.Messages, t.Waiting = inboxMessages(taken), inboxMessages(in.messages)
+	return partition.ListOpenActivities(&ac.state, in.addr, in.record, t, func(id int32, row *partition.Activity) bool {
+		return ac.neverBegan(cmp.Or(in.attempts[id], ac.newAttempt(in, id, row)))
+	})
+}
 
 // dismissChecks forgets the steps that a person has checked.
 func (r *DismissRequest) dismissChecks(l *loop, q *request, in *loadedInstance) error {

@@ -19,6 +19,9 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 		t.Episode.Jitter = nil
 	}
 	pending, key := in.record.Status == history.Pending, ep.instances.key(in)
+	if err := ep.activities.listOpen(in, t, taken); err != nil {
+		return err
+	}
 	nameSteps(in.record, t.Episode)
 	before := ep.state.open.size()
 	fx, err := ep.writeTurn(in, t, taken)

@@ -37,6 +37,17 @@ func TestSDKTerminationNamesOnlyOpenSagas(t *testing.T) {
 	})
 }
 
+func TestSDKTerminationNamesARunningActivity(t *testing.T) {
+	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+		p.decideIn2(p.next(), stepAction(1, "charge"))
+		p.next()
+		p.must(p.node.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		if got := history.DescribeSteps(w.endsAs(ref, history.Terminated, "").ToCheck); got != `the outcome of activity "charge" is unknown` {
+			p.t.Errorf("it names %s", got)
+		}
+	})
+}
+
 func TestSDKSuccessComesAtOnceAndItsUndoWaits(t *testing.T) {
 	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge", "step=a", "timeout=1s", "attempts=2"))

@@ -25,6 +25,8 @@ func (j judge) fourRules() {
 		if r := j.runs[id]; !byForce.excuses(r.Status == history.Terminated) {
 			j.nothingAfter(r, r.job.Path, r.Completed, blockWaits)
 			j.namesDoubts(r)
+		} else {
+			j.namesOpenCalls(r)
 		}
 	}
 }
@@ -125,6 +127,23 @@ func (j judge) namesDoubts(r run) {
 	}
 	if named := stepsToCheck(r.Instance); len(named) < len(doubts) {
 		j.complain(doubtIsNamed, "%v are in force, and the status of %s names %v", slices.Sorted(maps.Keys(doubts)), r.ID, named)
+	}
+}
+
+// namesOpenCalls checks that a terminated run names as many steps as were running at its end, and have an effect.
+func (j judge) namesOpenCalls(r run) {
+	open := map[string]bool{}
+	for _, f := range j.effects {
+		running := slices.ContainsFunc(j.requestsOf(r, j.steps[f.Path]), func(q request) bool {
+			return q.number == f.number && q.from.Before(r.Completed) && q.to.After(r.Completed)
+		})
+		if running && !f.void && f.instance == r.ID && !inBackground.excuses(j.steps.around(f.Path, Background)) &&
+			!runningLocal.excuses(j.steps[f.Path].has(Local)) && !successAtOnce.excuses(j.overtaken(f)) {
+			open[f.Path] = true
+		}
+	}
+	if named := stepsToCheck(r.Instance); len(named) < min(len(open), 20) {
+		j.complain(doubtIsNamed, "%v were running at the termination, and the status of %s names %v", slices.Sorted(maps.Keys(open)), r.ID, named)
 	}
 }
 
