@@ -55,8 +55,9 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 // ReplaceCompleted lets [StartAndSend] replace an instance that has completed, or completes before the event reaches it.
 // The old result, history and untaken events are deleted. Other starts refuse this option.
 //
-// A failed, canceled or terminated instance is never replaced. Its status lists the event as untaken. Only the
-// rewind of a failed run brings the event back.
+// A failed, canceled or terminated instance is never replaced. A failed run lists the event as untaken, and its
+// rewind delivers it. The others drop it, and "reprise failed-signals --events" has its data. If neither side has
+// edition 2, they only list it as untaken.
 func ReplaceCompleted() ChildOption {
 	return childOption(func(s *childOptions) { s.replacesCompleted = true })
 }

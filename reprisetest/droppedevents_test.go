@@ -161,3 +161,35 @@ func TestWhatDeletesDroppedEvents(t *testing.T) {
 		wantDropped(t, c, 0, 0)
 	})
 }
+
+func TestEventWithAStartAfterAnEnd(t *testing.T) {
+	for _, edition := range []int{1, 2} {
+		for _, end := range []history.Status{history.Canceled, history.Terminated, history.Failed} {
+			synctest.Test(t, func(t *testing.T) {
+				c, ctx := reprisetest.Start(t, talksWithSenders(edition)).Client(), t.Context()
+				h, err := client.Run(ctx, c, talkCode, "!", client.WithID("t"))
+				succeeds(t, err)
+				time.Sleep(time.Second) // simulated; it waits for a message
+				switch end {
+				case history.Canceled:
+					succeeds(t, h.Cancel(ctx))
+				case history.Terminated:
+					succeeds(t, c.Terminate(ctx, "t", nil))
+				default:
+					succeeds(t, client.Raise(ctx, c, "t", talkSay, "first"))
+				}
+				_, err = c.Wait(ctx, "t")
+				succeeds(t, err)
+				sendFrom(t, c, "t", talkRelay, talkStart)
+				dropped := 0
+				if edition == 2 && end != history.Failed {
+					dropped = 2
+				}
+				wantDropped(t, c, dropped, 0)
+				if in, err := c.Status(ctx, "t"); err != nil || in.Status != end || len(in.Untaken) != 2-dropped {
+					t.Errorf("edition %d, %v: it is %v with %v; %v", edition, end, in.Status, in.Untaken, err)
+				}
+			})
+		}
+	}
+}

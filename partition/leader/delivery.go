@@ -138,15 +138,23 @@ func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMess
 		return dl.deliverEvent(in, m)
 	}
 	dl.stats.DroppedEvents++
-	if !sent.KeepDropped && (in.record == nil || in.record.Edition < 2) {
+	if !keepsDropped(in, sent) {
 		dl.discard(m)
 		return nil
 	}
-	if err := dl.failedSignals.keepEvent(in, strconv.Quote(string(sent.From)), m.Event.Body.(*history.EventRaised)); err != nil {
+	from := "somebody" // a message that has moved on does not tell
+	if sent.From != "" {
+		from = strconv.Quote(string(sent.From))
+	}
+	if err := dl.failedSignals.keepEvent(in, from, m.Event.Body.(*history.EventRaised)); err != nil {
 		return err
 	}
 	dl.discardRecorded(m)
 	return nil
+}
+
+func keepsDropped(in *loadedInstance, sent *partition.OutboxMessage) bool {
+	return sent.KeepDropped || in.record != nil && in.record.Edition >= 2
 }
 
 // deliverEvent gives an open run an event from another orchestration. Such an event cannot be

@@ -24,22 +24,22 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 		if !spared {
 			return dl.deliverOrDrop(in, sent, m)
 		}
-		return dl.deliverOrKeep(in, m)
+		return dl.deliverOrKeep(in, sent, m)
 	}
 	if err := dl.deliverStart(in, started, m); err != nil {
 		return err
 	}
-	if err := dl.deliverOrKeep(in, newMessage(dl.now, event)); err != nil {
+	if err := dl.deliverOrKeep(in, sent, newMessage(dl.now, event)); err != nil {
 		return err
 	}
 	return dl.instances.store(in) // no entry may have the start alone
 }
 
-// deliverOrKeep delivers an event that has come with a start. A run that has ended, as by a refusal of its queue, keeps
-// it as untaken.
-func (dl *delivery) deliverOrKeep(in *loadedInstance, m *message) error {
-	if !in.record.Status.Ended() {
-		return dl.deliverEvent(in, m)
+// deliverOrKeep delivers an event that has come with a start. A failed run keeps it as untaken, for its rewind. After
+// another end, as by a refusal of its queue, it is dropped like any event; before edition 2 it is untaken then, too.
+func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
+	if status := in.record.Status; !status.Ended() || status != history.Failed && keepsDropped(in, sent) {
+		return dl.deliverOrDrop(in, sent, m)
 	}
 	if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 		if update {
 			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
 		} else {
-			err = dl.deliverOrKeep(in, m)
+			err = dl.deliverOrKeep(in, &partition.OutboxMessage{KeepDropped: edition2}, m)
 		}
 		if err != nil {
 			return err
