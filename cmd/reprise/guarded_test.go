@@ -173,6 +173,20 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s.says(cli.ExitOK, "rewind late1 --observe 0", "may still park", "reprise why late1")
 }
 
+func TestDryRunsNameUntakenEvents(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("sleep1")
+	const one = "1 event that its code has not taken is deleted"
+	s.says(cli.ExitOK, "purge sleep1 --dry-run", "!not taken")
+	s.says(cli.ExitOK, "rewind sleep1")
+	s.says(cli.ExitOK, "raise sleep1 paid --data 1")
+	s.says(cli.ExitOK, "terminate sleep1")
+	s.says(cli.ExitEnded, "wait sleep1")
+	s.says(cli.ExitOK, "purge sleep1 --dry-run", one)
+	s.says(cli.ExitOK, "restart sleep1 --dry-run", one)
+	s.says(cli.ExitOK, "restart sleep1 --new-id --dry-run", "!not taken")
+}
+
 func TestAHandlerIsNoWait(t *testing.T) {
 	s := newOutage(t, 2)
 	s.fail("sleep1")

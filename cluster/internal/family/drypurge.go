@@ -25,7 +25,7 @@ func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children 
 	}
 	return preview.Purge(preview.PurgeFacts{
 		Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages,
-		HasArchive: hasArchive, ToCheck: in.ToCheck,
+		HasArchive: hasArchive, ToCheck: in.ToCheck, Untaken: in.Untaken,
 	}), nil
 }
 

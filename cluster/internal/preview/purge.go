@@ -9,6 +9,7 @@ type PurgeFacts struct {
 	Incomplete  bool                  // there are more than were counted
 	HasArchive  bool                  // the task hub has an archive
 	ToCheck     []history.StepToCheck // of the orchestration itself
+	Untaken     []history.Untaken     // likewise
 }
 
 // Purge returns the preview of a purge of an orchestration.
@@ -17,6 +18,7 @@ func Purge(f PurgeFacts) history.Preview {
 	if len(f.ToCheck) > 0 {
 		s = append(s, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
 	}
+	s.ofUntaken(f.Untaken)
 	if !f.Recursive {
 		s.add("If it has sub-orchestrations, they stay.")
 	}
@@ -29,4 +31,16 @@ func Purge(f PurgeFacts) history.Preview {
 		s.add("Nothing is written to the archive of the task hub.")
 	}
 	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
+}
+
+// ofUntaken counts the events that are deleted with a run.
+func (s *consequences) ofUntaken(all []history.Untaken) {
+	n := 0
+	for _, u := range all {
+		if !u.Update && !u.Replaced && u.Skipped == "" {
+			n += int(max(u.More, 1))
+		}
+	}
+	s.count(n, "1 event that its code has not taken is deleted, with its data. No run gets it.",
+		"%d events that its code has not taken are deleted, with their data. No run gets them.")
 }

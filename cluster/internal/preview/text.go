@@ -207,6 +207,9 @@ func (s *consequences) ofRestart(in leader.Instance, newID bool) {
 	default:
 		s.add("The new instance gets another ID. This one has not ended, so both do the same work.")
 	}
+	if !newID {
+		s.ofUntaken(in.Untaken)
+	}
 	s.ifChild(in, "Its parent %q does not get the new result.")
 }
 
