@@ -26,6 +26,9 @@ func TestSkipsAndCancellationsAreNamed(t *testing.T) {
 		{with(waits("activity:undo"), canceled), []string{"a was canceled, but its code has not ended"}},
 		{with(waits("queue:q"), func(f *Facts) { f.Deadline = time.Unix(60, 0) }), []string{"at its deadline, 1970-01-01T00:01:00Z"}},
 		{Facts{Status: history.Canceled, Failure: &history.Failure{Message: "a newer run needs its place"}}, []string{"a newer run needs its place"}},
+		{Facts{Status: history.Canceled, Failure: &history.Failure{Message: history.EncryptedText}}, []string{"If a reason was given"}},
+		{Facts{Causes: []history.Cause{{Kind: history.WaitsForCode, State: history.CodePanicked, Reason: "the orchestrator panicked at pay.go:1: encrypted"}}},
+			[]string{"unless errors are encrypted", "also encrypted ones", "let-fail"}},
 	} {
 		a, err := Explain("default", "a", world{"a": c.facts}.look)
 		for _, want := range c.want {

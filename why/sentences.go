@@ -21,6 +21,9 @@ func atRest(a advisor, f Facts) Answer {
 	}
 	ended := fmt.Sprintf("%s has ended: %v.", a.id, f.Status)
 	if f.Status == history.Canceled && f.Failure != nil {
+		if f.Failure.Message == history.EncryptedText {
+			return Answer{Sentences: []string{ended, "If a reason was given, its status shows that to those who have the key."}}
+		}
 		return Answer{Sentences: []string{ended, fmt.Sprintf("The reason is %q.", history.BriefReason(history.JoinLines(f.Failure.Message)))}}
 	}
 	return Answer{Sentences: []string{ended}}

@@ -56,9 +56,9 @@ func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) err
 	if !ok {
 		return err
 	}
-	if e.activities.panics.isNew(req.Name, p.Failure) {
+	if e.activities.panics.isNew(req.Name+" "+p.Site, p.Failure) { // an encrypted failure has no stack
 		e.options.Logger.Error("an orchestrator panicked; further panics at this line are not logged", "name", req.Name,
-			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance),
+			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance), "at", p.Site,
 			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
 	}
 	cause := contract.ErrPanicked

@@ -5,6 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // TestPanicsAreLogged: the log has the stack of a panic, once for each place.
@@ -18,5 +23,20 @@ func TestPanicsAreLogged(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	if len(lines) != 2 || !strings.Contains(lines[0], "panic=boom") || !strings.Contains(lines[0], "activities_test.go:") || !strings.Contains(lines[1], "activity=shout") || len(lines[1]) > 3*loggedStackBytes {
 		t.Errorf("logged %.2000s", log.String())
+	}
+}
+
+func TestEncryptedPanicsAreLoggedForEachLine(t *testing.T) {
+	var log bytes.Buffer
+	e := NewOrchestrators(reprise.NewRegistry(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	defer e.Close(t.Context())
+	for _, site := range []string{"pay.go:1", "pay.go:2", "pay.go:1"} {
+		p := &engine.ParkedPanic{Failure: &history.Failure{Message: history.EncryptedText}, Site: site}
+		if err := e.reportPanic(&contract.EpisodeRequest{Name: "pay"}, p); err == nil {
+			t.Error("the leader gets no error")
+		}
+	}
+	if got := log.String(); strings.Count(got, "at=pay.go:1") != 1 || strings.Count(got, "at=pay.go:2") != 1 {
+		t.Errorf("logged %s", got)
 	}
 }

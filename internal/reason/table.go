@@ -111,8 +111,8 @@ var table = []row{
 		{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", "entity"},
 	}},
 	{code: Panicked, label: "panicked", person: true, advice: []Advice{
-		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself. The log of the {host} that ran it has the stack"},
-		{"Or let the run fail. If it uses a saga, that undoes its completed steps", "let-fail"},
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself. The log of the {host} that ran it has the stack, unless errors are encrypted"},
+		{"Or let the run fail. If it uses a saga, that undoes its completed steps. Its status then has the message and the stack, also encrypted ones", "let-fail"},
 	}},
 	{code: CodecFails, decodes: true, label: "codec", person: true,
 		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
