@@ -58,8 +58,11 @@ func PanicStack() string {
 		switch {
 		case panicking && isMark(f):
 			return false
+		case f.Function == "runtime.gopanic":
+			if panicking = true; !reachedUser { // our deferred functions only raise an earlier panic again
+				stack.Reset()
+			}
 		case strings.HasPrefix(f.Function, "runtime."):
-			panicking = panicking || f.Function == "runtime.gopanic"
 		case !panicking: // the deferred function that recovers
 		case isUsers(f):
 			reachedUser = true

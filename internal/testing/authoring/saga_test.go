@@ -203,7 +203,7 @@ func TestSagaOfOrchestrations(t *testing.T) {
 func TestSagaKeepsTheStack(t *testing.T) {
 	var log []string
 	end := (&run{registry: booking(func(*reprise.Orchestration, *reprise.Saga, string) (int, error) { return explode() }, &log)}).start(t, "trip", `"x"`)
-	if !strings.Contains(end.Failure.Stack, "authoring_test.explode") {
+	if top, _, _ := strings.Cut(end.Failure.Stack, "\n"); !strings.HasSuffix(top, "authoring_test.explode") {
 		t.Errorf("the stack does not tell who panicked:\n%s", end.Failure.Stack)
 	}
 }
