@@ -127,6 +127,7 @@ const (
 	ReasonSameInput     StepReason = "same-input" // unguarded or ignored: it acts again if its input changes
 	ReasonAwaited       StepReason = "awaited"    // a child that has not ended
 	ReasonStaysFailed   StepReason = "stays-failed"
+	ReasonReplaced      StepReason = "replaced" // a child that stays failed, because another run has its ID
 	ReasonStaysExpired  StepReason = "stays-expired"
 	ReasonStaysUndone   StepReason = "stays-undone"   // the code knows that
 	ReasonRestored      StepReason = "restored"       // by hand; see [KeepUndone]

@@ -50,6 +50,7 @@ var reasonTexts = map[StepReason]string{
 	ReasonSameInput:     "keeps its result, but acts again if its input changes",
 	ReasonAwaited:       "still runs, and is awaited again",
 	ReasonStaysFailed:   "stays failed",
+	ReasonReplaced:      "stays failed: another run has its ID",
 	ReasonStaysExpired:  "stays expired",
 	ReasonStaysUndone:   "stays undone",
 	ReasonRestored:      "keeps its result; restore its effect by hand",

@@ -102,6 +102,15 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 		text := fmt.Sprintf("As it is, its sub-orchestration %s would fail again. See what that needs", child)
 		answer.Advice, repair = append(answer.Advice, Advice{text, advisor{a.hub, child}.about("why")}), "When that is repaired, rewind"
 	}
+	if i := slices.IndexFunc(p.Plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonReplaced }); i >= 0 {
+		other := advisor{a.hub, p.Plan.Steps[i].Target}
+		answer.Sentences = append(answer.Sentences, fmt.Sprintf("%s is no longer its sub-orchestration: another run has that ID, as after a restart. "+
+			"A rewind does not get the result of that run, so this step fails again.", other.id))
+		answer.Advice = append(answer.Advice, Advice{"See whether that run has done the work", other.about("status")})
+		if repair == repairCause {
+			repair = "Only if other steps should run again, repair their cause and rewind"
+		}
+	}
 	for i := range ways {
 		ways[i].Texts = slices.Insert(ways[i].Texts, 0, cmp.Or(codeRepair(f), repair))
 	}

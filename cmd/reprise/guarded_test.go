@@ -173,6 +173,14 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s.says(cli.ExitOK, "rewind late1 --observe 0", "may still park", "reprise why late1")
 }
 
+func TestAdviceForARestartedChild(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("passes1")
+	s.says(cli.ExitOK, "restart passed")
+	s.says(cli.ExitOK, "wait passed")
+	s.says(cli.ExitOK, "why passes1", "passed is no longer its sub-orchestration", "another run has its ID", "reprise status passed", "!reprise why passed")
+}
+
 func TestDryRunsNameUntakenEvents(t *testing.T) {
 	s := newOutage(t, 2)
 	s.fail("sleep1")

@@ -254,6 +254,7 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 		t.purged++
 		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
 	case errors.Is(err, leader.ErrExists):
+		t.plan.correct(id, history.FateKeep, history.ReasonReplaced)
 		t.addRefused(id, "another instance has its ID")
 	case err != nil:
 		return err

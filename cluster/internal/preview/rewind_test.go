@@ -57,7 +57,7 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 		"completed":    {leader.Forecast{Instance: leader.Instance{Status: history.Completed}}, nil, "result-kept [] []"},
 		"running":      {leader.Forecast{}, nil, "awaited [] []"},
 		"purged":       {leader.Forecast{}, leader.ErrNotFound, "child-gone [child-gone] []"},
-		"replaced":     {leader.Forecast{}, leader.ErrExists, "stays-failed [] []"},
+		"replaced":     {leader.Forecast{}, leader.ErrExists, "replaced [] []"},
 		"locked":       {with(history.ObjectionLock), nil, "stays-failed [] []"},
 		"displaced":    {displaced, nil, "stays-failed [] []"},
 		"at most once": {with(history.ObjectionAtMostOnce), nil, "rewound [at-most-once] []"},
