@@ -40,6 +40,13 @@ func newOutage(t *testing.T, edition int) *outage {
 		}
 	}
 	card, ship, mail := step("card"), step("ship"), step("mail")
+	wire := reprise.NewActivity[int, int]("wire", reprise.AtMostOnce())
+	reprise.Bind(r, wire, func(context.Context, int) (int, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.effects = append(s.effects, "wire")
+		return 0, reprise.ErrOutcomeUnknown
+	})
 	order := reprise.NewOrchestrator[string, int]("order")
 	reprise.Bind(r, order, func(o *reprise.Orchestration, kind string) (_ int, err error) {
 		switch kind {
@@ -55,6 +62,13 @@ func newOutage(t *testing.T, edition int) *outage {
 			err = card(o, "bad")
 		case "passes":
 			return order.Call(o, "declined", reprise.ChildID("passed"))
+		case "wires":
+			_, err = wire.Call(o, 0)
+		case "batch":
+			unknown, declined := order.Start(o, "wires"), order.Start(o, "declined")
+			_, first := unknown.Await(o)
+			_, err = declined.Await(o)
+			err = errors.Join(first, err)
 		case "middle":
 			return order.Call(o, "declined", reprise.ChildID("deep"))
 		case "refunds":
@@ -171,6 +185,16 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s.says(cli.ExitOK, "rewind late1 --dry-run", "reprise rewind late1 --from")
 	s.says(cli.ExitOK, "rewind late1 --from 1 --dry-run", "!deploy the fix")
 	s.says(cli.ExitOK, "rewind late1 --observe 0", "may still park", "reprise why late1")
+}
+
+func TestKeptFailureSparesAStepThatRunsAtMostOnce(t *testing.T) {
+	for _, step := range []string{"wire", "1"} { // the activity, and the number of its child
+		s := newOutage(t, 2)
+		s.fail("batch1")
+		s.says(cli.ExitRefused, "rewind batch1", "at most once")
+		s.says(cli.ExitEnded, "rewind batch1 --keep-failure "+step)
+		s.hasDone("card")
+	}
 }
 
 func TestAdviceForARestartedChild(t *testing.T) {
