@@ -131,8 +131,10 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
 				c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && n.pool.HasWitnesses(hub) && c.Node != string(n.self) && n.members.Gone(peer.NodeID(c.Node)):
+				c.Code, c.Subject = string(reason.WorkerLostNode), c.Node
 				c.Reason = fmt.Sprintf("node %s of its worker is gone; without an answer, it is queued again within %v, unless it still sends heartbeats", c.Node, n.pool.LongestGrace())
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
+				c.Code, c.Subject = string(reason.LastWorkerLeft), ""
 				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v, unless it still sends heartbeats, or only the token of the worker has expired", n.pool.LongestGrace())
 			}
 		default:

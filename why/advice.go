@@ -157,13 +157,13 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	}
 	byHand := Advice{"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}
 	switch inGo, differs := a.onGoActivity(c); {
-	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease, codeOf(c) == reason.Withdrawn:
+	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease, codeOf(c) == reason.Withdrawn, codeOf(c) == reason.WorkerLostNode:
 		return append(a.onReason(codeOf(c), c), byHand)
 	case differs:
 		first = inGo
 	case c.OnWorker && codeOf(c) == reason.NoLabels:
 		first = a.seeWorkers(fmt.Sprintf("Connect a worker that runs activity %q to a node with these labels (--label)", c.Target))
-	case c.OnWorker && (c.State == history.ActivityUnbound || c.State == history.ActivityRunning && c.Reason != ""):
+	case c.OnWorker && (c.State == history.ActivityUnbound || codeOf(c) == reason.LastWorkerLeft):
 		first = a.seeWorkers(fmt.Sprintf("Start a worker that runs activity %q, or deploy a node that binds it", c.Target))
 	case c.OnWorker && c.State == history.ActivityQueued:
 		first = a.seeWorkers("Wait until other activities return, or start more workers, or let each one run more")

@@ -62,8 +62,12 @@ const (
 	ActivityReleaseAway Code = "activity-release-away"
 )
 
-// WorkerCutOff is why an activity or a turn that has begun does not end.
-const WorkerCutOff Code = "worker-cut-off"
+// Why an activity or a turn that has begun does not end.
+const (
+	WorkerCutOff   Code = "worker-cut-off"
+	WorkerLostNode Code = "worker-lost-node"
+	LastWorkerLeft Code = "last-worker-left"
+)
 
 type row struct {
 	code   Code
@@ -175,6 +179,9 @@ var table = []row{
 	{code: NoLabels, within: ActivityUnbound, texts: []string{"*that binds it has the labels %s"}, person: true},
 	{code: ActivityDrained, within: ActivityUnbound, texts: []string{"*it can run only on drained nodes: %s"}, person: true},
 
+	{code: WorkerLostNode, workers: true,
+		advice: []Advice{{"Wait: the worker can send its result through another node. If it does not, the attempt is lost, and a connected worker gets the activity unless it runs at most once", "workers"}}},
+	{code: LastWorkerLeft, workers: true},
 	{code: WorkerCutOff, workers: true, person: true, advice: []Advice{
 		{Text: "Lift the limit of the proxy between worker and node, such as client_max_body_size of nginx or readTimeout of Traefik. The work then continues by itself"},
 	}},

@@ -100,6 +100,8 @@ func TestASlowAttemptOutlivesItsNode(t *testing.T) {
 			wait(h)
 			if a, err := h.nodes["n3"].Why(h.within(time.Minute), h.ref); err != nil || !strings.Contains(fmt.Sprint(a.Sentences), "node n2 of its worker is gone") {
 				h.t.Errorf("why: %v, %v", a.Sentences, err)
+			} else if !strings.HasPrefix(a.Advice[0].Text, "Wait: the worker can send its result through another node") {
+				h.t.Errorf("why advises %v", a.Advice)
 			}
 			h.endsByHolder()
 		},
