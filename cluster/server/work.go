@@ -38,6 +38,7 @@ func (s *taskHubService) GetWorkItems(m *durabletask.GetWorkItemsRequest, out gr
 		return err
 	}
 	hello := workers.Hello{Caller: from, Request: m, Name: first(ctx, "workerid"), EntitiesV1: strings.EqualFold(first(ctx, "reprise-entities"), "v1")}
+	hello.WantsStopToken = strings.EqualFold(first(ctx, "reprise-stop-token"), "true")
 	if text := first(ctx, "reprise-max-item-bytes"); text != "" {
 		size, err := parse.Size(text)
 		if err != nil || size == 0 {

@@ -85,7 +85,7 @@ func (p *Pool) bestFor(activity history.Work, timed bool) (best *link) {
 }
 
 func (l *link) hasRoomFor(activity history.Work) bool {
-	return !l.isFull() && (l.lost == nil || l.sendsTokens) && l.activities.bytes < maxLoadBytes && !l.activities.paused[activity] && l.ctx.Err() == nil &&
+	return !l.isFull() && (l.lost == nil || l.sendsTokens) && l.activities.bytes < maxLoadBytes && !l.activities.paused[activity] && l.takesItems() &&
 		(!keepsReserve(&l.Worker) || l.activities.slots.Admits(userOf(activity), l.Limits[history.ActivityWork]))
 }
 

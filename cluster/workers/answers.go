@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -137,6 +138,8 @@ func (p *Pool) nodesFor(a Answer) []peer.NodeID {
 	return nil
 }
 
+func newToken(node peer.NodeID) string { return rand.Text() + "@" + string(node) }
+
 // nodeOfToken returns the node that has made a completion token.
 func nodeOfToken(token string) peer.NodeID {
 	_, name, _ := strings.Cut(token, "@")
@@ -158,6 +161,9 @@ func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, e
 
 // take ends the lease that an answer is for, if this node has it.
 func (p *Pool) take(a Answer, bearer string) (found bool, err error) {
+	if p.takeStop(a) {
+		return true, nil
+	}
 	le, err := p.leaseOf(a)
 	if le == nil {
 		return err != nil, err

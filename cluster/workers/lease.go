@@ -2,7 +2,6 @@ package workers
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 	"time"
 
@@ -61,14 +60,14 @@ type itemKey struct {
 func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Duration, done func(reply)) *lease {
 	le := &lease{
 		item: it, ctx: ctx, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
-		token: rand.Text() + "@" + string(p.cfg.Self), began: time.Now(), patience: patience, done: done,
+		token: newToken(p.cfg.Self), began: time.Now(), patience: patience, done: done,
 	}
 	le.since = le.began
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		le.key.Instance = "" // the answer does not name it
 	}
 	l.leases[le] = struct{}{}
-	if l.ctx.Err() != nil { // endAfterGrace may have returned already
+	if !l.takesItems() { // endAfterGrace may have returned already
 		go p.end(le, l.refusal("has disconnected").asLeft())
 		return le
 	}

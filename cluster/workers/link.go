@@ -38,6 +38,8 @@ type Hello struct {
 	MaxItemBytes int
 	// EntitiesV1 asks for the older form of work items for entities.
 	EntitiesV1 bool
+	// WantsStopToken asks for a first ping with a token. If the worker abandons that, its stream ends behind the last item.
+	WantsStopToken bool
 }
 
 const (
@@ -63,10 +65,12 @@ type link struct {
 	itemBytes   int  // the largest message that it receives
 	streams     bool // it can fetch a history
 	entitiesV1  bool
+	stopToken   string // empty unless it has asked for one
 
 	stream     context.Context
 	ctx        context.Context // ends with the stream, or when its token expires
 	disconnect context.CancelCauseFunc
+	stopping   chan struct{}                    // closed, with the pool's mutex held, when it abandons stopToken
 	wake       chan struct{}                    // capacity 1: an item may be ready to leave
 	places     [history.WorkKinds]chan struct{} // one element for each item that it has
 
@@ -96,6 +100,7 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 		},
 		caller: h.Caller, filterBytes: proto.Size(req.GetWorkItemFilters()), itemBytes: defaultItemBytes, entitiesV1: h.EntitiesV1,
 		streams:    slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
+		stopping:   make(chan struct{}),
 		wake:       make(chan struct{}, 1),
 		turnstiles: make(map[history.Work]*turnstile),
 		leases:     make(map[*lease]struct{}),
@@ -103,6 +108,9 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 	}
 	if l.filterBytes > maxFilterBytes {
 		return nil, fmt.Errorf("the work item filters have %d bytes; at most %d are allowed; connect without filters", l.filterBytes, maxFilterBytes)
+	}
+	if h.WantsStopToken {
+		l.stopToken = newToken(node)
 	}
 	l.Filter, l.Names = filterOf(req.GetWorkItemFilters()), namesOf(req.GetWorkItemFilters())
 	switch {

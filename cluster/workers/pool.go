@@ -66,6 +66,7 @@ func newPool(cfg *Config, d *Directory) *Pool {
 }
 
 // Connect sends work items to a worker until ctx is done or the worker has failed, and returns the reason.
+// It returns nil after the last item for a worker that has announced its stop.
 // If the worker does not read, send may still block then. The caller must end the stream, which makes it return.
 func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.WorkItem) error) error {
 	l, err := newLink(p.cfg.Self, hello)
@@ -83,7 +84,11 @@ func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.
 		return err
 	}
 	// These are not in Tasks: a worker may connect while the node stops, and its stream may block.
-	go p.sendItems(l, send)
+	go func() {
+		if p.sendItems(l, send); l.stops() {
+			endStream() // even if it is finishing
+		}
+	}()
 	go p.watch(l)
 	p.publish()
 	p.cfg.Log.Info("worker connected", "worker", l.Name, "taskhub", string(l.Hub), "agent", l.Agent)
@@ -111,6 +116,9 @@ func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.
 		reason = "it closed its stream, or the connection was lost"
 	}
 	p.cfg.Log.Info("worker disconnected", "worker", l.Name, "taskhub", string(l.Hub), "reason", reason)
+	if errors.Is(context.Cause(l.ctx), errStops) {
+		return nil
+	}
 	return context.Cause(l.ctx)
 }
 

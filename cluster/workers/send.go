@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -23,21 +24,23 @@ const pingPause = 30 * time.Second
 func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
 	ping := time.NewTicker(pingPause)
 	defer ping.Stop()
-	for {
-		var err error
+	var err error
+	if l.stopToken != "" {
+		err = send(pingWith(l.stopToken))
+	}
+	for err == nil {
 		select {
 		case <-l.stream.Done():
 			return
 		case <-l.wake:
 			err = p.sendQueued(l, send)
+		case <-l.stopping:
+			err = cmp.Or(p.sendQueued(l, send), errStops)
 		case <-ping.C:
-			err = send(&durabletask.WorkItem{Request: &durabletask.WorkItem_HealthPing{HealthPing: &durabletask.HealthPing{}}})
-		}
-		if err != nil {
-			l.disconnect(err)
-			return
+			err = send(pingWith(""))
 		}
 	}
+	l.disconnect(err)
 }
 
 // sendQueued sends all items that may leave. It builds each message only now, so that a worker which does not read

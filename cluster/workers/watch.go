@@ -61,7 +61,7 @@ func (p *Pool) replyOfDisconnected(le *lease) reply {
 	defer p.mu.Unlock()
 	r := le.link.refusal("has disconnected").asLeft()
 	r.Gone = le.sent && !le.waited && p.cfg.Ctx.Err() == nil && !errors.Is(context.Cause(le.link.ctx), ErrSilent) &&
-		!le.link.finishing() && !errors.Is(context.Cause(le.link.stream), access.ErrRevoked)
+		!le.link.finishing() && !le.link.stops() && !errors.Is(context.Cause(le.link.stream), access.ErrRevoked)
 	return r
 }
 

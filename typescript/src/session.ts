@@ -4,14 +4,16 @@ import { Answers } from "./answers.ts";
 import type { Runner } from "./attempt.ts";
 import { type Connection, pause } from "./connection.ts";
 import { asError, AttemptCanceled } from "./errors.ts";
+import { Intake, type Stub } from "./intake.ts";
 
-type Stub = Parameters<TaskHubGrpcWorker["internalRunWorker"]>[0]["stub"];
 type Hello = (request: unknown, metadata: unknown, done: (...answer: unknown[]) => void) => unknown;
 
 /** The private fields of the SDK's worker that would carry one session into the next. */
 interface Internals {
   _stopWorker: boolean;
   _stub: Stub | null;
+  _responseStream: unknown;
+  _shutdownTimeoutMs: number;
   _pendingWorkItems: Set<unknown>;
   _backoff: { wait: () => Promise<void> };
   _logger: { warn(message: string): void };
@@ -19,6 +21,9 @@ interface Internals {
 
 /** A heartbeat keeps an attempt without a stream for five seconds. */
 const orphanPauseMs = 2000;
+
+/** How long a stop waits for the items that are on their way. The node may be frozen. */
+const lastItemMs = 5000;
 
 /** The time from a worker's start to the end of its stop. The SDK's worker is made for only one. */
 export class Session {
@@ -30,6 +35,7 @@ export class Session {
   readonly #ended = new AbortController();
   /** The attempts that have outlived their stream. */
   readonly #orphans = new WeakSet<Runner>();
+  #intake: Intake | undefined;
 
   constructor(worker: TaskHubGrpcWorker, connection: Connection, runners: Set<Runner>) {
     this.#sdk = worker as unknown as Internals;
@@ -59,17 +65,19 @@ export class Session {
         if (!this.stopped) done(...answer);
       });
     const getWorkItems = stub.getWorkItems.bind(stub);
-    stub.getWorkItems = ((...request: Parameters<typeof getWorkItems>) => {
+    stub.getWorkItems = ((request: Parameters<typeof getWorkItems>[0], metadata: Metadata) => {
       if (this.stopped) throw new Error("the worker has stopped while it waited for a token");
-      return getWorkItems(...request);
+      this.#intake = new Intake(stub, metadata, (asking) => getWorkItems(request, asking));
+      return this.#intake.stream;
     }) as typeof getWorkItems;
   }
 
-  /** Keeps the attempts until the SDK's stop has ended, and then gives up the rest. */
-  async endAfter(stop: Promise<void>): Promise<void> {
+  /** Takes the last items, keeps the attempts until the SDK's stop has ended, and then gives up the rest. */
+  async end(stop: () => Promise<void>): Promise<void> {
     const keeping = this.#keepAttempts();
     try {
-      await stop;
+      await this.#takeLastItems();
+      await stop();
     } finally {
       this.#ended.abort();
       this.#answers.close();
@@ -79,6 +87,23 @@ export class Session {
       this.#runners.clear();
       this.#sdk._pendingWorkItems.clear();
       await keeping;
+    }
+  }
+
+  /** The SDK's stop cancels the stream, and so would drop the items that are on their way. */
+  async #takeLastItems(): Promise<void> {
+    this.#sdk._stopWorker = true; // or the end of the stream would make it connect again
+    const intake = this.#intake;
+    if (!intake) return;
+    const over = new AbortController();
+    const late = pause(Math.min(lastItemMs, this.#sdk._shutdownTimeoutMs), over.signal).then(() => Promise.reject(new Error("no answer in time")));
+    try {
+      const ended = await Promise.race([intake.ended.then(() => true), intake.end(() => this.metadata(), over.signal), late]);
+      if (ended) this.#sdk._responseStream = null; // the SDK would wait a second for its end
+    } catch (error) {
+      this.#sdk._logger.warn(`failed to tell the node about the stop; work that was on its way may wait for the grace period: ${asError(error).message}`);
+    } finally {
+      over.abort();
     }
   }
 

@@ -75,10 +75,10 @@ export class Worker extends TaskHubGrpcWorker {
     await super.start();
   }
 
-  /** Takes no new work, and waits up to shutdownTimeoutMs for the rest. Heartbeats keep the bound activities here. */
+  /** Asks the node to send no more work, and waits up to shutdownTimeoutMs for the rest. Heartbeats keep the bound activities here. */
   override async stop(): Promise<void> {
     if (!this.#session) return super.stop();
-    this.#session.stopped ??= this.#session.endAfter(super.stop()).finally(() => (this.#session = undefined));
+    this.#session.stopped ??= this.#session.end(() => super.stop()).finally(() => (this.#session = undefined));
     await this.#session.stopped;
   }
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, test } from "node:test";
+import type { Metadata } from "@grpc/grpc-js";
 import { Runner } from "../src/attempt.ts";
 import { Connection } from "../src/connection.ts";
 import { Activity, Worker } from "../src/index.ts";
@@ -16,16 +17,70 @@ async function outputOf(id: string): Promise<unknown> {
   return state?.failureDetails?.message ?? JSON.parse(state?.serializedOutput ?? "null");
 }
 
-/** Returns an address of the node, and a function that breaks all connections to it. */
-async function proxy(): Promise<{ hostAddress: string; cut: () => void }> {
+/** Returns an address of the node, and functions that break all connections to it, and that hold back what it sends. */
+async function proxy(): Promise<{ hostAddress: string; cut: () => void; hold: () => () => void }> {
   const sockets: Socket[] = [];
+  const nears: Socket[] = [];
   const server = createServer((near) => {
     const far = connect(Number(node.connection.hostAddress.split(":")[1]), "127.0.0.1");
     for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
+    nears.push(near);
     near.pipe(far).pipe(near);
   }).listen(0, "127.0.0.1");
   await once(server.unref(), "listening");
-  return { hostAddress: `127.0.0.1:${(server.address() as AddressInfo).port}`, cut: () => sockets.forEach((socket) => socket.destroy()) };
+  return {
+    hostAddress: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    cut: () => sockets.forEach((socket) => socket.destroy()),
+    hold: () => {
+      for (const near of nears) near.cork();
+      return () => nears.forEach((near) => near.uncork());
+    },
+  };
+}
+
+test("a stopping worker runs the activity that was on its way", async () => {
+  const { hostAddress, hold } = await proxy();
+  const Pack = new Activity<null, string>("pack", { atMostOnce: true });
+  const worker = new Worker({ ...node.connection, hostAddress }).bind(Pack, () => "packed");
+  await worker.start();
+  await node.startWorker((other) => other.addNamedOrchestrator("packs", (o) => Pack.call(o, null)));
+  assert.equal(await outputOf(await node.client.scheduleNewOrchestration("packs")), "packed");
+  const release = hold();
+  const id = await node.client.scheduleNewOrchestration("packs");
+  for (let status = ""; !status.includes("runs on a worker of node"); ) {
+    status = await node.command("status", id, "--output", "json");
+    assert.doesNotMatch(status, /Failed|Completed/);
+  }
+  await node.startWorker((other) => other.bind(Pack, () => "packed by another"));
+  const stopped = worker.stop();
+  release();
+  await stopped;
+  assert.equal(await outputOf(id), "packed");
+});
+
+for (const [name, warnings] of [["is too old to end the stream", 0], ["does not answer", 1]] as const) {
+  test(`a worker stops although its node ${name}`, async () => {
+    const { hostAddress, hold } = await proxy();
+    const warned: string[] = [];
+    const logger = { error: console.error, warn: (text: string) => void warned.push(text), info: () => undefined, debug: () => undefined };
+    const worker = new Worker({ ...node.connection, hostAddress, logger, shutdownTimeoutMs: 500 });
+    const run = worker.internalRunWorker.bind(worker);
+    worker.internalRunWorker = (client) => {
+      const open = client.stub.getWorkItems.bind(client.stub);
+      client.stub.getWorkItems = ((request: Parameters<typeof open>[0], metadata: Metadata) => {
+        if (warnings === 0) metadata.remove("reprise-stop-token");
+        return open(request, metadata);
+      }) as typeof open;
+      return run(client);
+    };
+    worker.addNamedOrchestrator(name, () => 1);
+    await worker.start();
+    assert.equal(await outputOf(await node.client.scheduleNewOrchestration(name)), 1);
+    const release = hold();
+    await worker.stop();
+    release();
+    assert.equal(warned.filter((text) => text.includes("about the stop")).length, warnings);
+  });
 }
 
 test("a stopping worker keeps its activity beyond the grace", async () => {

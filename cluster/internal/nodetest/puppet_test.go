@@ -23,12 +23,13 @@ import (
 
 // puppet is a worker that does only what a test tells it.
 type puppet struct {
-	t     *testing.T
-	node  *testNode // gets its answers
-	from  workers.Caller
-	items chan *dt.WorkItem
-	ended chan error
-	leave func()
+	t         *testing.T
+	node      *testNode // gets its answers
+	from      workers.Caller
+	items     chan *dt.WorkItem
+	ended     chan error
+	stopToken chan string
+	leave     func()
 }
 
 // withThreeNodes runs a test on a cluster whose leaders have settled. Only n3 binds "rare".
@@ -54,11 +55,13 @@ func (w *testCluster) puppetIn(ctx context.Context, node string, hello workers.H
 	}
 	hello.Connection = "host:" + rand.Text()
 	ctx, cancel := context.WithCancel(ctx)
-	p := &puppet{t: w.t, node: w.nodes[node], from: hello.Caller, items: make(chan *dt.WorkItem, 2000), ended: make(chan error, 1), leave: cancel}
+	p := &puppet{t: w.t, node: w.nodes[node], from: hello.Caller, items: make(chan *dt.WorkItem, 2000), ended: make(chan error, 1), stopToken: make(chan string, 1), leave: cancel}
 	go func(n *testNode) {
 		p.ended <- n.ConnectWorker(ctx, hello, func(m *dt.WorkItem) error {
 			if m.GetHealthPing() == nil {
 				p.items <- overTheWire(m)
+			} else if m.CompletionToken != "" {
+				p.stopToken <- m.CompletionToken
 			}
 			return nil
 		})
