@@ -5,7 +5,6 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // A run that exceeds a limit of events or streams fails. Before edition 2, the leader ends it without its code. From
@@ -32,7 +31,7 @@ func (dl *delivery) cancelForOverrun(in *loadedInstance, why *history.Failure, d
 	if err := partition.NoteOverrun(&dl.state, in.addr, in.record, why, droppedEvents); err != nil || !first {
 		return err
 	}
-	if err := dl.postCancel(in, newMessage(dl.now, &history.ExecutionCancelRequested{Reason: rewind.OverrunReason + why.Type})); err != nil {
+	if err := dl.postCancel(in, newMessage(dl.now, &history.ExecutionCancelRequested{Reason: "it has exceeded a limit: " + why.Type})); err != nil {
 		return err
 	}
 	return dl.instances.store(in)

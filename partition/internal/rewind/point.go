@@ -156,19 +156,15 @@ func (p *Past) failures() (all []*Decision, canceled int64) {
 	return all, canceled
 }
 
-// OverrunReason begins the reason of the cancellation with which the server lets a run fail. A rewind is meant to take that back.
-const OverrunReason = "it has exceeded a limit: "
-
-// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1.
+// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. A run that has
+// failed at a limit was canceled by the server, and a rewind is meant to take that back.
 func (p *Past) canceledIn() int64 {
-	if p.End.Status != history.Failed {
+	f := p.End.Failure
+	if p.End.Status != history.Failed || f != nil && (f.Type == history.FailureFlooded || f.Type == history.FailureStreamFull) {
 		return -1
 	}
 	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool {
-		return slices.ContainsFunc(events, func(e history.Event) bool {
-			b, ok := e.Body.(*history.ExecutionCancelRequested)
-			return ok && !strings.HasPrefix(b.Reason, OverrunReason)
-		})
+		return slices.ContainsFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionCancelRequested })
 	}))
 }
 
