@@ -419,7 +419,8 @@ func (n *Node) connect() {
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)
 		},
-		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, EarlierHubs: n.goIndex.HubsWithWorkers(), MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
+		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
+		EarlierHubs: n.goIndex.Hubs(), EarlierSDKHubs: n.goIndex.HubsWithSDKs(),
 	})
 	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
 	n.expectGoWorkers()

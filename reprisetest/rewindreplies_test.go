@@ -197,6 +197,10 @@ func TestRedoMustGiveTheSameReply(t *testing.T) {
 					w.wantParked(history.ReasonOtherInput)
 					w.rewind("", "stay.change")
 				}
+				if c.before != c.after { // the code now relies on the booking that it had released
+					w.want(history.Running)
+					w.rewind("", "stay.unbook")
+				}
 				w.want(history.Completed, c.day)
 			})
 		})
@@ -420,10 +424,15 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 	}
 }
 
-// The rewind takes the cancellation back, so the undo that has failed does not run.
+// The error hides the undo that has failed. So the rewind takes the cancellation back, and that undo does not run.
 func TestPlanOfACanceledRunWhoseUndoFailed(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		w := openInn(t, start, func(o *reprise.Orchestration, day int) (_ int, err error) {
+			defer func() {
+				if err != nil {
+					err = errors.New("no trip")
+				}
+			}()
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			if _, err = reprise.Step(o, &saga, stayBook, stayCharge, day).Await(o); err == nil {
@@ -433,14 +442,15 @@ func TestPlanOfACanceledRunWhoseUndoFailed(t *testing.T) {
 		})
 		w.settle(client.Cancel(t.Context(), w.c, w.id))
 		w.want(history.Failed)
-		p, err := w.c.Preview(t.Context(), w.id, client.Change{Action: history.Rewind})
+		overruled := history.Undone("").AllowRepeats()
+		p, err := w.c.Preview(t.Context(), w.id, client.Change{Action: history.Rewind, Undone: overruled})
 		if err != nil || !strings.Contains(fmt.Sprint(p.Consequences), "takes the cancellation back") ||
 			!slices.ContainsFunc(p.Plan.Steps, func(s history.PlannedStep) bool {
 				return s.Name == "stay.charge" && s.Fate == history.FateKeep && s.Reason == history.ReasonUndoForgotten
 			}) {
 			t.Fatalf("got %+v with the plan %+v; %v", p, p.Plan, err)
 		}
-		w.rewind("")
+		w.rewind(overruled)
 		w.settle(client.Raise(t.Context(), w.c, w.id, stayConfirm, true))
 		w.want(history.Completed)
 	})

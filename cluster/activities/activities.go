@@ -60,8 +60,9 @@ type Config struct {
 	Witnessed    func(match func(leader.AttemptID) bool) []local.Witnessed
 	// AtLevel reports whether all nodes know a format level. Nil: they do.
 	AtLevel func(level int) bool
-	// EarlierHubs had workers before this process began. It does not know which of them the last one had lost.
-	EarlierHubs map[history.TaskHub]bool
+	// EarlierHubs had Go workers before this process began, which may come back and say what they still run.
+	// EarlierSDKHubs had other workers, which cannot say that.
+	EarlierHubs, EarlierSDKHubs map[history.TaskHub]bool
 	// Gateway has the Go workers of this node, and GoWorkers returns those of the cluster; see
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.
 	Gateway   *gateway.Gateway

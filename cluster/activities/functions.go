@@ -146,7 +146,7 @@ func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
 		if !losses.last.IsZero() && d.cfg.HadOtherSDKs != nil && d.cfg.HadOtherSDKs(id.Hub) {
 			noteSilence(t, losses.last) // they do not tell their next node what they still run
 		}
-		if d.cfg.EarlierHubs[id.Hub] {
+		if d.cfg.EarlierSDKHubs[id.Hub] {
 			noteSilence(t, losses.own)
 		}
 	}
@@ -231,6 +231,11 @@ func (d *Dispatcher) currentLosses() nodeLosses {
 // withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
 func (d *Dispatcher) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
 	losses := d.currentLosses()
+	if time.Since(losses.own) < history.QueueGrace {
+		for i, id := range ids {
+			runs[i] = runs[i] || d.cfg.EarlierHubs[id.Hub]
+		}
+	}
 	if time.Since(losses.last) >= history.QueueGrace {
 		return runs
 	}

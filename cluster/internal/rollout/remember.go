@@ -82,15 +82,15 @@ func OpenIndex(cfg IndexConfig) *Index {
 // Hubs returns the task hubs in which Go workers bind names, or lately did.
 func (x *Index) Hubs() map[history.TaskHub]bool { return x.hubs(false) }
 
-// HubsWithWorkers adds to [Index.Hubs] those in which other workers ask for activities, or lately did.
-func (x *Index) HubsWithWorkers() map[history.TaskHub]bool { return x.hubs(true) }
+// HubsWithSDKs returns those in which other workers ask for activities, or lately did.
+func (x *Index) HubsWithSDKs() map[history.TaskHub]bool { return x.hubs(true) }
 
-func (x *Index) hubs(withSDKs bool) map[history.TaskHub]bool {
+func (x *Index) hubs(ofSDKs bool) map[history.TaskHub]bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	hubs := make(map[history.TaskHub]bool)
 	for n := range x.known {
-		if withSDKs || n.Kind != sdkActivity {
+		if ofSDKs == (n.Kind == sdkActivity) {
 			hubs[n.Hub] = true
 		}
 	}
