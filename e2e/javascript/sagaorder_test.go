@@ -157,6 +157,10 @@ func (o *order) rewind(ctx context.Context, t *testing.T) {
 		choice = choice.AllowRepeats()
 		plan = o.plan(ctx, t, choice)
 	}
+	if slices.Contains(plan.Objections, history.ObjectionCanceled) { // the customer wants the order after all
+		choice = choice.AllowRepeats()
+		plan = o.plan(ctx, t, choice)
+	}
 	for _, step := range plan.Steps {
 		t.Logf("rewind %q: %s was %s: %s, %s", choice, step.Name, step.Before, step.Fate, step.Reason)
 		if step.Reason == history.ReasonRestored {
