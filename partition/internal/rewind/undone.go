@@ -84,7 +84,7 @@ func RefuseUndone(all []*Undo, choice history.Undone) error {
 	for _, u := range all {
 		switch {
 		case len(u.Tries) == 0:
-			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with a function of Saga.OnFailure or Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
 		case u.OwnKeys:
 			return Refuse(history.ObjectionKeepOnly, "a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
 				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
