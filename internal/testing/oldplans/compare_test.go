@@ -146,8 +146,12 @@ func (p oldPlanner) compare(q question) (before, now answers) {
 	check(p.questions.Encode(q))
 	now = q.answers()
 	check(p.answers.Decode(&before))
-	for i := range now {
-		now[i].Forecast.Plan = nil
+	for i := range now { // without the fields that the forecast of 0.5 does not have
+		f := &now[i].Forecast
+		f.Plan, f.Uncancels = nil, false
+		for c := range f.Children {
+			f.Children[c].Canceled = false
+		}
 	}
 	return before, now
 }
