@@ -54,7 +54,7 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 		s.expect(s.ask(approval, nil), http.StatusOK, "See its history")
 		s.expect(s.ask(approval, nil), http.StatusOK, "Idempotency key <code>shop/o1/")
 		early := s.dialog("id=o1&action=checked", "No longer listed: the outcome of activity")
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the run lists another step
 		s.expect(s.ask("act", early), http.StatusConflict, "has changed since you opened the page")
 		s.confirm(s.dialog("id=o1&action=checked", "No longer listed"), "o1")
 		s.dialog("id=o1&action=checked", "It has no steps to check.")

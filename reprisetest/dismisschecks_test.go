@@ -63,7 +63,7 @@ func (s *subscription) bill(invoices ...int) {
 		if err := s.c.RaiseEvent(s.t.Context(), "s", "invoice", history.Payload(fmt.Sprint(invoice))); err != nil {
 			s.t.Fatal(err)
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // simulated; the run gets as far as it can
 	}
 }
 
@@ -190,7 +190,7 @@ func TestDismissedStepsHideNoNewOne(t *testing.T) {
 func TestKeysOfTheStepsOfAFork(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		s := subscribe(t, start)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated; the run takes its first turn
 		begun := int(s.want("", 0).HistoryEvents)
 		s.bill(1, -2, 3)
 		for event, end := begun+1, int(s.want("1 -2 3", 0).HistoryEvents); event < end; event++ {
@@ -201,7 +201,7 @@ func TestKeysOfTheStepsOfAFork(t *testing.T) {
 			if err := s.c.RaiseEvent(t.Context(), id, "invoice", history.Payload("4")); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // simulated; the fork gets as far as it can
 			in, err := s.c.Status(t.Context(), id)
 			if err != nil || len(in.ToCheck) == 0 {
 				t.Fatalf("%s lists %v, %v", id, in.ToCheck, err)

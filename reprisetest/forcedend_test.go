@@ -19,7 +19,7 @@ func payingFare(ctx context.Context, end string) error {
 	if end == "hangs" {
 		<-ctx.Done()
 	}
-	time.Sleep(10 * time.Second)
+	time.Sleep(10 * time.Second) // simulated; the test can suspend the run meanwhile
 	return map[string]error{"unknown": reprise.ErrOutcomeUnknown, "declined": errors.New("declined"), "hangs": errors.New("aborted")}[end]
 }
 
@@ -92,16 +92,16 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 				if _, err := client.Run(ctx, cl, boatTrip, 0, client.WithID("trip")); err != nil {
 					t.Fatal(err)
 				}
-				if time.Sleep(time.Second); c.suspended {
+				if time.Sleep(time.Second); c.suspended { // simulated; the run takes its first turn
 					if err := cl.Suspend(ctx, "trip", ""); err != nil {
 						t.Fatal(err)
 					}
 				}
-				time.Sleep(time.Minute + 4*time.Second)
+				time.Sleep(time.Minute + 4*time.Second) // simulated; the activity reaches the state of its case
 				if err := cl.Terminate(ctx, "trip", nil); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated; a function that still runs returns
 				in, err := cl.Status(ctx, "trip")
 				if got := history.DescribeSteps(in.ToCheck); err != nil || got != c.want {
 					t.Fatalf("got %q, %v; want %q", got, err, c.want)

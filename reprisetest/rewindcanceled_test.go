@@ -35,7 +35,7 @@ func (w *kiosk) withdraws(root reprise.Orchestrator[reprise.None, reprise.None],
 	if _, err := client.Run(w.t.Context(), w.Client(), root, reprise.None{}, client.WithID("order")); err != nil {
 		w.t.Fatal(err)
 	}
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // simulated; the run makes its steps, and waits
 	w.ends("order", client.Cancel(w.t.Context(), w.Client(), id, client.Reason("withdrawn")), history.Failed, effects)
 	w.breaks()
 }

@@ -80,7 +80,7 @@ func TestRedoParksIfTheCodeSkipsAnEarlierUndo(t *testing.T) {
 		w.breaks()
 		changed.Store(true)
 		err := w.rewind(history.RedoUndone)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the run parks
 		if in, unread := w.Client().Status(t.Context(), "order"); err != nil || unread != nil || in.Parked == "" {
 			t.Fatalf("%+v, %v, %v; want it parked", in, err, unread)
 		}

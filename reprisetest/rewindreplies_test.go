@@ -85,7 +85,7 @@ func (w *inn) settle(err error) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	time.Sleep(5 * time.Minute)
+	time.Sleep(5 * time.Minute) // simulated; longer than any step and its retries
 }
 
 // changeDay asks for day 7, and confirms whatever the reply is. The run then fails.

@@ -307,7 +307,7 @@ func TestAnUndoThatOutlastsACancellationIsNotNamed(t *testing.T) {
 		}
 		return errors.Join(saga.Undo(o, boat), o.Canceled())
 	})
-	reprise.Bind(r, slowReturn, reprise.NoOutput(func(context.Context, int) error { time.Sleep(20 * time.Second); return nil }))
+	reprise.Bind(r, slowReturn, reprise.NoOutput(func(context.Context, int) error { time.Sleep(20 * time.Second); return nil })) // simulated; the cancellation comes meanwhile
 	bothWays(t, func(t *testing.T, start starter) {
 		c := start(t, r).Client()
 		run, err := client.Run(t.Context(), c, boatTrip, 0, client.WithID("trip"))
@@ -359,7 +359,7 @@ func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
 		if _, err := client.Run(t.Context(), c, boatTrip, 0, client.WithID("trip")); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the run reaches its wait
 		if err := c.Terminate(t.Context(), "trip", nil); err != nil {
 			t.Fatal(err)
 		}

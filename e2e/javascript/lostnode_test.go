@@ -91,7 +91,7 @@ func loseNode(t *testing.T, strike func(*testcluster.Node) error, runsOn time.Du
 	}
 	time.Sleep(5 * time.Second) // the other nodes learn of attempts that have run for a second
 	must(t, strike(c.Nodes[0]))
-	time.Sleep(runsOn)
+	time.Sleep(runsOn) // the activities must outlast their node by that long
 	answer()
 	for _, run := range runs {
 		if n, err := run.Result(ctx); err != nil || n > orders {
