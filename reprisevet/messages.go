@@ -62,7 +62,7 @@ var wording = map[kind]struct{ problem, advice string }{
 	outerScope:        {"uses the orchestration from outside a block", "use the parameter of the block's function"},
 	unshieldedCleanup: {"defers a step that a cancellation refuses", "call it in o.Shielded, or use a reprise.Saga"},
 	otherError:        {"hides its error from its saga", "pass the address of the function's named result"},
-	unlistedUndo:      {"registers an undo that its status cannot name after a termination", "use saga.OnFailure"},
+	unlistedUndo:      {"registers an undo that its status cannot name after a termination", "use Saga.OnFailure"},
 }
 
 // hazard is something that an orchestrator must not do. Its fields are exported for encoding/gob.
