@@ -312,17 +312,13 @@ func (n *Node) handleEndBackup(_ context.Context, _ peer.NodeID, body []byte) ([
 // is [Cut].Cluster. While a node of release 0.3 leads the system group, it does nothing.
 // Errors: [leader.ErrInvalid], ErrUnavailable.
 func (n *Node) RecordBackup(ctx context.Context, cluster string) error {
-	d, err := n.Describe(ctx)
-	if err != nil {
-		return err
+	if l := n.layouts.Current(); l != nil && cluster != l.Cluster {
+		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", leader.ErrInvalid, cluster, l.Cluster)
 	}
-	to := peer.NodeID(d.Partitions[0].Leader)
-	switch {
-	case cluster != d.ClusterID:
-		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", leader.ErrInvalid, cluster, d.ClusterID)
-	case to == "":
-		return fmt.Errorf("record a backup: %w: the system group has no leader", ErrUnavailable)
-	}
+	return n.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error { return n.recordBackupAt(ctx, to, cluster) })
+}
+
+func (n *Node) recordBackupAt(ctx context.Context, to peer.NodeID, cluster string) error {
 	// The level is 0 if gossip has not told it yet.
 	if level := n.members.FormatLevel(to); level != 0 && level < layout.RolloutLevel {
 		return nil

@@ -35,14 +35,16 @@ func (n *Node) setDrain(ctx context.Context, name string, undo bool) (version ui
 	if err := n.layouts.NeedsLevel(layout.RolloutLevel, "a drain"); err != nil {
 		return 0, err
 	}
-	d, err := n.Describe(ctx)
+	err = n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
+		return n.setDrainAt(ctx, to, d.ClusterID, peer.NodeID(name), undo)
+	})
 	if err != nil {
 		return 0, err
 	}
-	to := peer.NodeID(d.Partitions[0].Leader)
-	if to == "" {
-		return 0, fmt.Errorf("%w: the system group has no leader", ErrUnavailable)
-	}
+	return n.layouts.Current().Version, nil
+}
+
+func (n *Node) setDrainAt(ctx context.Context, to peer.NodeID, cluster string, name peer.NodeID, undo bool) error {
 	learn := func() error {
 		if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
 			return fmt.Errorf("%w: read the layout from %s: %w", ErrUnavailable, to, err)
@@ -50,22 +52,19 @@ func (n *Node) setDrain(ctx context.Context, name string, undo bool) (version ui
 		return nil
 	}
 	if err := learn(); err != nil { // or an undo through another node could cause a refusal
-		return 0, err
+		return err
 	}
-	if err := n.checkDrain(peer.NodeID(name), undo); err != nil {
-		return 0, err
+	if err := n.checkDrain(name, undo); err != nil {
+		return err
 	}
-	if err := n.control.AskToDrain(ctx, to, d.ClusterID, peer.NodeID(name), undo); err != nil {
+	if err := n.control.AskToDrain(ctx, to, cluster, name, undo); err != nil {
 		is := ErrDrainRefused
 		if isNoRefusal(err) {
 			is = ErrUnavailable
 		}
-		return 0, fmt.Errorf("%w: by way of %s: %w", is, to, err)
+		return fmt.Errorf("%w: by way of %s: %w", is, to, err)
 	}
-	if err := learn(); err != nil {
-		return 0, err
-	}
-	return n.layouts.Current().Version, nil
+	return learn()
 }
 
 // checkDrain says why a node cannot be drained, or why that cannot be undone.

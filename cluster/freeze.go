@@ -70,22 +70,20 @@ func (n *Node) ThawCluster(ctx context.Context) error {
 }
 
 func (n *Node) setFreeze(ctx context.Context, thaw bool) (version uint64, err error) {
-	d, err := n.Describe(ctx)
-	if err != nil {
-		return 0, err
-	}
 	if err := n.layouts.NeedsLevel(layout.RolloutLevel, "a freeze"); err != nil {
 		return 0, err
 	}
-	to := peer.NodeID(d.Partitions[0].Leader)
-	if to == "" {
-		return 0, fmt.Errorf("%w: the system group has no leader", ErrUnavailable)
-	}
-	if err = n.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {
-		err = n.control.Joiner.FetchLayout(ctx, to)
-	}
+	err = n.atSystemLeader(ctx, func(to peer.NodeID, d Description) (err error) {
+		if err = n.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {
+			err = n.control.Joiner.FetchLayout(ctx, to)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: by way of %s: %w", ErrUnavailable, to, err)
+		}
+		return nil
+	})
 	if err != nil {
-		return 0, fmt.Errorf("%w: by way of %s: %w", ErrUnavailable, to, err)
+		return 0, err
 	}
 	// The caller's next request must not overtake gossip. Partitions that do not answer learn it from their nodes.
 	l := n.layouts.Current()

@@ -134,28 +134,22 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 
 // changeHub asks the leader of the system group for a change of a task hub.
 func (n *Node) changeHub(ctx context.Context, name history.TaskHub, ask func(to peer.NodeID, cluster string) error) error {
-	d, err := n.Describe(ctx)
-	if err != nil {
-		return err
-	}
-	to := peer.NodeID(d.Partitions[0].Leader)
-	if to == "" {
-		return fmt.Errorf("set task hub %q: %w: the system group has no leader", name, ErrUnavailable)
-	}
-	if err := ask(to, d.ClusterID); errors.Is(err, leader.ErrFrozen) {
-		return fmt.Errorf("set task hub %q: %w", name, err)
-	} else if err != nil {
-		is := ErrHubRefused
-		if isNoRefusal(err) || ctx.Err() != nil {
-			is = ErrUnavailable
+	return n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
+		if err := ask(to, d.ClusterID); errors.Is(err, leader.ErrFrozen) {
+			return fmt.Errorf("set task hub %q: %w", name, err)
+		} else if err != nil {
+			is := ErrHubRefused
+			if isNoRefusal(err) || ctx.Err() != nil {
+				is = ErrUnavailable
+			}
+			return fmt.Errorf("%w: set task hub %q by way of %s: %w", is, name, to, err)
 		}
-		return fmt.Errorf("%w: set task hub %q by way of %s: %w", is, name, to, err)
-	}
-	// Whoever asks this node next sees the new settings.
-	if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
-		return fmt.Errorf("%w: set task hub %q, and could not learn that from %s: %w", ErrUnavailable, name, to, err)
-	}
-	return nil
+		// Whoever asks this node next sees the new settings.
+		if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
+			return fmt.Errorf("%w: set task hub %q, and could not learn that from %s: %w", ErrUnavailable, name, to, err)
+		}
+		return nil
+	})
 }
 
 // hubSettings returns the settings of a task hub for the leaders on this node. If the clock of the node is

@@ -46,7 +46,7 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 // which could not be reached. If the node runs and still has replicas or activities, it is only removed, and pending
 // is true: call again. Further errors: ErrRevocationRefused, ErrNeedsUpgrade.
 func (n *Node) RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error) {
-	if _, err := n.prepareRevocation(ctx); err != nil {
+	if err := n.prepareRevocation(ctx); err != nil {
 		return nil, false, err
 	}
 	if _, err := n.revocations().WithNode(name, n.cfg.Clock()); err != nil { // before the removal
@@ -93,34 +93,31 @@ func (n *Node) RevokeCertificate(ctx context.Context, t certs.Target, undo bool)
 
 // Revocations returns what the cluster refuses. It is for the server; programs use the client. Error: ErrUnavailable.
 func (n *Node) Revocations(ctx context.Context) (certs.Revoked, error) {
-	if _, err := n.prepareRevocation(ctx); err != nil && !errors.Is(err, ErrNeedsUpgrade) {
+	if err := n.prepareRevocation(ctx); err != nil && !errors.Is(err, ErrNeedsUpgrade) {
 		return certs.Revoked{}, err
 	}
 	return n.layouts.Current().Revoked, nil
 }
 
 func (n *Node) revoke(ctx context.Context, r control.Revocation) (untold []string, err error) {
-	leader, err := n.prepareRevocation(ctx)
-	if err != nil {
+	if err := n.prepareRevocation(ctx); err != nil {
 		return nil, err
 	}
-	return n.control.Revoke(ctx, leader, r)
+	err = n.atSystemLeader(ctx, func(to peer.NodeID, _ Description) (err error) {
+		untold, err = n.control.Revoke(ctx, to, r)
+		return err
+	})
+	return untold, err
 }
 
-// prepareRevocation learns the newest layout, checks its level, and returns the leader of the system group.
-func (n *Node) prepareRevocation(ctx context.Context) (peer.NodeID, error) {
-	d, err := n.Describe(ctx)
-	if err != nil {
-		return "", err
-	}
-	leader := peer.NodeID(d.Partitions[0].Leader)
-	if leader == "" {
-		return "", fmt.Errorf("%w: the system group has no leader", ErrUnavailable)
-	}
-	if err := n.control.Joiner.FetchLayout(ctx, leader); err != nil {
-		return "", fmt.Errorf("%w: read the layout from %s: %w", ErrUnavailable, leader, err)
-	}
-	return leader, n.layouts.NeedsLevel(layout.EffectsLevel, "a revocation")
+// prepareRevocation learns the newest layout, and checks its level.
+func (n *Node) prepareRevocation(ctx context.Context) error {
+	return n.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error {
+		if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
+			return fmt.Errorf("%w: read the layout from %s: %w", ErrUnavailable, to, err)
+		}
+		return n.layouts.NeedsLevel(layout.EffectsLevel, "a revocation")
+	})
 }
 
 // deathPatience is how long it takes at most until the others have noticed that a node has stopped,

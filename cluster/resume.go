@@ -19,10 +19,10 @@ func (n *Node) ResumeCluster(ctx context.Context) error {
 	if err != nil || !d.Paused { // a pause never begins again, so an old layout cannot be wrong about this
 		return err
 	}
-	to := peer.NodeID(d.Partitions[0].Leader)
-	if to == "" {
-		return fmt.Errorf("resume the cluster: %w: the system group has no leader", ErrUnavailable)
-	}
+	return n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return n.resumeAt(ctx, to, d) })
+}
+
+func (n *Node) resumeAt(ctx context.Context, to peer.NodeID, d Description) error {
 	if err := n.control.AskToResume(ctx, to, d.ClusterID); err != nil {
 		return fmt.Errorf("%w: resume the cluster by way of %s: %w", ErrUnavailable, to, err)
 	}

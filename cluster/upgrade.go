@@ -33,18 +33,16 @@ func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	to := peer.NodeID(d.Partitions[0].Leader)
 	switch {
 	case d.NextFormatLevel == 0:
 		return d.FormatLevel, nil // an earlier attempt of this request may have done it
 	case len(d.UpgradeWaitsFor) > 0:
 		return 0, fmt.Errorf("%w: the cluster has format level %d, and not all nodes support level %d: %s; start them with the newer release, or remove them", ErrUpgradeRefused, d.FormatLevel, d.NextFormatLevel, strings.Join(d.UpgradeWaitsFor, ", "))
-	case to == "":
-		return 0, fmt.Errorf("raise the format level: %w: the system group has no leader", ErrUnavailable)
 	}
 	// One level at a time: a leader of an older release can do no more.
 	for level := d.FormatLevel + 1; level <= d.NextFormatLevel; level++ {
-		if err := n.askToRaise(ctx, to, d.ClusterID, level); err != nil {
+		err := n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return n.askToRaise(ctx, to, d.ClusterID, level) })
+		if err != nil {
 			return 0, err
 		}
 	}

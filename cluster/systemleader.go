@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+const (
+	// systemPatience is how long a request waits for a leader of the system group. A client gives an attempt more
+	// time, so it learns the cause.
+	systemPatience = 3 * time.Second
+	systemPause    = 100 * time.Millisecond
+)
+
+// atSystemLeader calls ask with the leader of the system group, and again while the leadership moves, which it also
+// does in a healthy cluster. So it must be safe to repeat ask. Errors: those of ask, and ErrUnavailable.
+func (n *Node) atSystemLeader(ctx context.Context, ask func(to peer.NodeID, d Description) error) error {
+	for deadline := time.Now().Add(systemPatience); ; {
+		d, err := n.Describe(ctx)
+		if err != nil {
+			return err
+		}
+		if to := peer.NodeID(d.Partitions[0].Leader); to == "" {
+			err = fmt.Errorf("%w: the system group has no leader", ErrUnavailable)
+		} else if err = ask(to, d); !rpc.Retryable(err) {
+			return err
+		}
+		if time.Now().After(deadline) || !chans.Sleep(ctx, systemPause) {
+			return err
+		}
+	}
+}
