@@ -336,6 +336,7 @@ func beginLocal(o *Orchestration, all *attempts, name string, inType reflect.Typ
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++
+		task.ListIfRunning = all.needsListing()
 		p := &engine.Promise{}
 		p.Result, p.Failure = o.h.RunLocal(task)
 		p.Repeated = task.Repeated

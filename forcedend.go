@@ -63,8 +63,14 @@ func (f *future) unlisted() bool {
 // The leader's rows no longer tell of that attempt. A saga names its own steps.
 func (a *attempts) keepInDoubt() {
 	f := a.future
-	if f.call != nil && f.trail.unclear && a.about.Kind == history.WaitsForActivity && !a.inDoubt && !f.hasUndo && !f.isExempt() {
+	if f.trail.unclear && a.needsListing() {
 		a.inDoubt = true
 		f.waiters = append(f.waiters, a.o.h.KeepInDoubt(f.taskID, f.what))
 	}
+}
+
+// needsListing reports whether the call is an activity whose effect matters, and that the code does not report yet.
+func (a *attempts) needsListing() bool {
+	f := a.future
+	return f.call != nil && a.about.Kind == history.WaitsForActivity && !a.inDoubt && !f.hasUndo && !f.isExempt()
 }

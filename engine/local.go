@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"runtime"
+	"strconv"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -36,6 +37,8 @@ type LocalTask struct {
 	Compare LocalInput
 	// First lets all attempts have the recorded input. It may be nil.
 	First *FirstInput
+	// ListIfRunning has a forced end name the activity for a person, once the history says that this attempt begins.
+	ListIfRunning bool
 
 	call         localCall
 	commitsFirst bool // each attempt waits for a commit
@@ -79,7 +82,12 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	defer release()
 	run := task.LocalTaskRun
 	task.Announced = false
-	for !h.localEnds(task, &run) {
+	ends := h.localEnds(task, &run)
+	if !ends && task.ListIfRunning { // the leader has no row for it
+		release := h.KeepInDoubt(task.ID, "activity "+strconv.Quote(task.Name))
+		defer release()
+	}
+	for ; !ends; ends = h.localEnds(task, &run) {
 		x.recallBegin(task)
 		h.pauseBefore(task.Name)
 		task.commitsFirst, task.Announced = true, x.pause.committed

@@ -17,6 +17,7 @@ var payFare = reprise.NewActivity[string, reprise.None]("fare.pay")
 
 func payingFare(ctx context.Context, end string) error {
 	if end == "hangs" {
+		_ = reprise.Attempt(ctx).Key // a local activity has no effect without it
 		<-ctx.Done()
 	}
 	time.Sleep(10 * time.Second) // simulated; the test can suspend the run meanwhile
@@ -43,6 +44,9 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 			return pay("hangs")(o)
 		}
 	}
+	lateLocal := func(o *orch, opts ...reprise.ActivityOption) error {
+		return errors.Join(o.Sleep(time.Minute), pay("hangs", append(opts, reprise.Local(), reprise.Timeout(20*time.Second))...)(o))
+	}
 	canceled := func(o *orch) error { return o.Within(time.Second/2, pay("hangs")) }
 	handler := func(wait time.Duration) reprise.Retries {
 		return reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return wait, true })
@@ -51,6 +55,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		code      func(*orch) error
 		suspended bool
 		old       bool
+		keyless   bool // the history does not have the key yet
 		want      string
 	}{
 		"running":               {code: pay("hangs"), want: unknown},
@@ -71,6 +76,9 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		"handler tries again":   {code: pay("unknown", handler(0)), want: unknown},
 		"handler, declined":     {code: pay("declined", handler(time.Hour))},
 		"local after unknown":   {code: pay("unknown", reprise.Local(), reprise.Retry(2, time.Hour)), want: unknown},
+		"local":                 {code: func(o *orch) error { return lateLocal(o) }, keyless: true, want: unknown},
+		"local without effect":  {code: func(o *orch) error { return lateLocal(o, reprise.NoEffect()) }},
+		"local in edition 1":    {code: func(o *orch) error { return lateLocal(o) }, old: true},
 		"beside a saga":         {code: steps(1), want: notUndone + "; " + unknown},
 		"beside a large saga":   {code: steps(23), want: strings.Repeat(notUndone+"; ", 20) + unknown + "; 3 more"},
 		"many": {code: func(o *orch) error {
@@ -106,7 +114,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 				if got := history.DescribeSteps(in.ToCheck); err != nil || got != c.want {
 					t.Fatalf("got %q, %v; want %q", got, err, c.want)
 				}
-				if len(in.ToCheck) == 1 && (stepsAtEnd(t, cl)[0].Key == "" || !in.KeptForCheck) {
+				if len(in.ToCheck) == 1 && ((stepsAtEnd(t, cl)[0].Key == "") != c.keyless || !in.KeptForCheck) {
 					t.Errorf("the run is kept: %t; its step is %+v", in.KeptForCheck, in.ToCheck[0])
 				}
 			})

@@ -34,7 +34,6 @@ const (
 	successAtOnce   limit = "A call returns its success at once, even if an earlier attempt still runs."
 	canceledCodec   limit = "A canceled activity does not wait for its codec, so an outage leaves its outcome unknown."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
-	runningLocal    limit = "A termination does not list a local activity that is still running, unless it is a step of a saga."
 )
 
 // excuses marks a condition under which the guarantees promise less.

@@ -138,7 +138,7 @@ func (j judge) namesOpenCalls(r run) {
 			return q.number == f.number && q.from.Before(r.Completed) && q.to.After(r.Completed)
 		})
 		if running && !f.void && f.instance == r.ID && !inBackground.excuses(j.steps.around(f.Path, Background)) &&
-			!runningLocal.excuses(j.steps[f.Path].has(Local)) && !successAtOnce.excuses(j.overtaken(f)) {
+			!successAtOnce.excuses(j.overtaken(f)) {
 			open[f.Path] = true
 		}
 	}
