@@ -171,6 +171,8 @@ type future struct {
 	aborted  bool
 	// seen is true once the code has got its outcome.
 	seen bool
+	// overdue is true for a timer that was due before it was set.
+	overdue bool
 	// due is the time of a timer, and fired its moment once it has fired.
 	due   time.Time
 	fired moment

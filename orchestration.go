@@ -150,6 +150,9 @@ func (o *Orchestration) SetCustomStatus(v any) error {
 // [Orchestration.Sleep].
 //
 // A timer never fires early by the clock of the partition's leader.
+//
+// For a fixed deadline, pass deadline.Sub(o.Now()), even if that is negative. The timer then fires at once. From
+// edition 2 on, it also wins a [Race] against the messages that have arrived after the deadline.
 func (o *Orchestration) Timer(d time.Duration) Future[None] { return o.timer(d, 0) }
 
 func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
@@ -157,12 +160,12 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 	if f.done {
 		return Future[None]{f}
 	}
-	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
+	p, overdue := o.h.CreateTimerAfter(o.timerName, d, func(*engine.Promise) {
 		f.fired = o.fireTimer(f.by)
 		f.settle(nil, nil)
 	})
 	o.h.AllowJitter(p, jitter)
-	f.due = p.FireAt
+	f.due, f.overdue = p.FireAt.Add(-overdue), overdue > 0
 	f.cancel = func(reason string) { o.h.Cancel(p, reason) }
 	return Future[None]{f}
 }

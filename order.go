@@ -3,6 +3,7 @@ package reprise
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/engine"
 )
@@ -203,5 +204,31 @@ func rank(futures []*future, deaf bool) (winner int, canceled error) {
 	if winner < 0 && aborted != nil {
 		return winner, aborted.amongOthers(aborted.err)
 	}
+	if winner >= 0 {
+		winner = overdueBefore(futures, winner)
+	}
 	return winner, nil
+}
+
+// overdueBefore returns the winner, unless it is a message or a timer, and an overdue timer has an earlier time. The
+// history has that timer too late, so it wins instead. Until it has fired, the result is -1.
+func overdueBefore(futures []*future, winner int) int {
+	var at time.Time
+	switch f := futures[winner]; {
+	case f.message != nil && f.err == nil && !f.seen:
+		at = f.arrival.ArrivedAt()
+	case !f.due.IsZero():
+		at = f.due
+	default:
+		return winner
+	}
+	for i, f := range futures {
+		if f.overdue && !f.aborted && f.due.Before(at) {
+			winner, at = i, f.due
+		}
+	}
+	if !futures[winner].done {
+		return -1
+	}
+	return winner
 }

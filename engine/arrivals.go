@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
@@ -46,6 +47,7 @@ type arrival interface {
 	order() int      // its number in arrival order
 	position() int   // see [Handle.Position]
 	startBytes() int // see [Execution.startBytes]
+	arrivedAt() time.Time
 	input() history.Payload
 	tags() map[string]string
 	untaken() history.Untaken

@@ -8,7 +8,7 @@ import (
 )
 
 // carry gives an episode that continues as new the messages that the code has not seen. From edition 2 on, events and
-// updates keep their common order.
+// updates keep their common order, and their times.
 func (x *Execution) carry(episode *history.Episode, arrived []history.Event) {
 	episode.Cancel = x.unseenCancelRequest(arrived)
 	if x.edition < 2 {
@@ -19,9 +19,9 @@ func (x *Execution) carry(episode *history.Episode, arrived []history.Event) {
 	slices.SortFunc(unseen, func(a, b arrival) int { return cmp.Compare(a.position(), b.position()) })
 	for _, a := range append(unseen, x.eventsBehindEnd(arrived)...) {
 		if u, ok := a.(*Update); ok {
-			episode.Carry(u.UpdateRequested)
+			episode.Carry(u.UpdateRequested, a.arrivedAt())
 		} else {
-			episode.Carry(a.(arrivedEvent).EventRaised)
+			episode.Carry(a.(arrivedEvent).EventRaised, a.arrivedAt())
 		}
 	}
 }

@@ -21,6 +21,7 @@ type arrivedEvent struct {
 func (e arrivedEvent) order() int              { return e.number }
 func (e arrivedEvent) position() int           { return e.place }
 func (e arrivedEvent) startBytes() int         { return e.start }
+func (e arrivedEvent) arrivedAt() time.Time    { return e.at }
 func (e arrivedEvent) input() history.Payload  { return e.Input }
 func (e arrivedEvent) tags() map[string]string { return e.Tags }
 func (e arrivedEvent) untaken() history.Untaken {

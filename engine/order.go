@@ -15,6 +15,26 @@ func (h *Handle) Position() int { return h.x.position }
 // Position returns the [Handle.Position] of the event or update that the promise has received.
 func (p *Promise) Position() int { return p.got.position() }
 
+// ArrivedAt returns when that event or update has arrived, perhaps in an earlier execution.
+func (p *Promise) ArrivedAt() time.Time { return p.got.arrivedAt() }
+
+// CreateTimerAfter is [Handle.CreateNamedTimer] with a duration. If that is negative, the timer fires at once. From
+// edition 2 on, the history then says by how much it was overdue, because a later release may change the duration.
+func (h *Handle) CreateTimerAfter(name string, d time.Duration, settled func(*Promise)) (p *Promise, overdue time.Duration) {
+	h.checkUse("start something")
+	x := h.x
+	if d < 0 && x.edition >= 2 {
+		overdue = d.Abs()
+	}
+	x.notes.overdue = overdue
+	defer func() { x.notes.overdue = 0 }()
+	p = h.CreateNamedTimer(name, h.Now().Add(max(d, 0)), settled)
+	if r := x.replay; r.active && !x.unwinding {
+		overdue = x.noteOf(r.recorded[r.cursor-1]).Overdue
+	}
+	return p, overdue
+}
+
 // ArrivedAt returns when the newest event has arrived. After a stall, that is long before [Handle.Now].
 func (h *Handle) ArrivedAt() time.Time { return h.x.arrivedAt }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
@@ -18,6 +19,7 @@ type Update struct {
 
 	number int // its number in arrival order
 	place  int
+	at     time.Time
 	start  int
 	// waited is true unless it went to its handler at once. Other code may then have run since its check.
 	waited  bool
@@ -35,6 +37,7 @@ func isDropped(a arrival) bool {
 func (u *Update) order() int              { return u.number }
 func (u *Update) position() int           { return u.place }
 func (u *Update) startBytes() int         { return u.start }
+func (u *Update) arrivedAt() time.Time    { return u.at }
 func (u *Update) input() history.Payload  { return u.Input }
 func (u *Update) tags() map[string]string { return u.Tags }
 func (u *Update) untaken() history.Untaken {
@@ -202,7 +205,7 @@ func (x *Execution) updateRequested(b *history.UpdateRequested, startBytes int) 
 		}
 	}
 	q := x.updateQueue(b.Name)
-	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, start: startBytes, waited: q.handle == nil || !x.updates.handles()}
+	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, at: x.arrivedAt, start: startBytes, waited: q.handle == nil || !x.updates.handles()}
 	x.updates.arrivals.total++
 	x.deliver(q, u)
 }

@@ -40,6 +40,8 @@ type Episode struct {
 	// EventsBefore says for each of the first CarriedUpdates how many of Carried have arrived before it. The other
 	// updates follow all events. It needs [EditionLevel].
 	EventsBefore []int
+	// CarriedAt says when each of [Episode.CarriedMessages] has arrived. It is empty before edition 2.
+	CarriedAt []time.Time
 	// Updates are the names of the updates that the code handles, sorted and without
 	// duplicates.
 	Updates []string
@@ -242,23 +244,29 @@ func (t *TakenEvent) fields(c *pack.Codec) {
 	pack.Text(c, &t.Trace.State)
 }
 
-// CarriedMessages returns the carried events and updates, in the order in which the next execution gets them.
-func (e Episode) CarriedMessages() (all []Body) {
+// CarriedMessages returns the carried events and updates, in the order in which the next execution gets them. Their
+// times are zero if they are unknown.
+func (e Episode) CarriedMessages() (all []Event) {
 	updates := 0
 	for i, event := range e.Carried {
 		for ; updates < min(len(e.EventsBefore), len(e.CarriedUpdates)) && e.EventsBefore[updates] <= i; updates++ {
-			all = append(all, e.CarriedUpdates[updates])
+			all = append(all, Event{ID: NoID, Body: e.CarriedUpdates[updates]})
 		}
-		all = append(all, event)
+		all = append(all, Event{ID: NoID, Body: event})
 	}
 	for _, u := range e.CarriedUpdates[updates:] {
-		all = append(all, u)
+		all = append(all, Event{ID: NoID, Body: u})
+	}
+	if len(e.CarriedAt) == len(all) {
+		for i, at := range e.CarriedAt {
+			all[i].Time = at
+		}
 	}
 	return all
 }
 
 // Carry adds an event or an update behind those that the episode carries. It returns false for anything else.
-func (e *Episode) Carry(message Body) bool {
+func (e *Episode) Carry(message Body, arrived time.Time) bool {
 	switch b := message.(type) {
 	case *EventRaised:
 		for len(e.EventsBefore) < len(e.CarriedUpdates) {
@@ -270,15 +278,15 @@ func (e *Episode) Carry(message Body) bool {
 	default:
 		return false
 	}
+	if !arrived.IsZero() {
+		e.CarriedAt = append(e.CarriedAt, arrived)
+	}
 	return true
 }
 
 // carried returns what the next execution gets, as events.
 func (e *Episode) carried() []Event {
-	var events []Event
-	for _, b := range e.CarriedMessages() {
-		events = append(events, Event{ID: NoID, Body: b})
-	}
+	events := e.CarriedMessages()
 	if e.Cancel != nil {
 		events = slices.Insert(events, len(e.Carried), Event{ID: NoID, Body: e.Cancel})
 	}
@@ -294,7 +302,7 @@ func (e *Episode) setCarried(data []byte) error {
 	for _, event := range events {
 		if cancel, ok := event.Body.(*ExecutionCancelRequested); ok {
 			e.Cancel = cancel
-		} else if !e.Carry(event.Body) {
+		} else if !e.Carry(event.Body, event.Time) {
 			return fmt.Errorf("%w: %s is carried to the next execution", pack.ErrMalformed, Describe(event))
 		}
 	}

@@ -22,6 +22,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Cancel:         &ExecutionCancelRequested{Reason: "enough"},
 		CarriedUpdates: []*UpdateRequested{{Request: "r", Name: "raise"}, {Request: "s", Name: "raise"}},
 		EventsBefore:   []int{1},
+		CarriedAt:      []time.Time{time.Unix(1, 0).UTC(), time.Unix(2, 0).UTC(), time.Unix(3, 0).UTC(), time.Unix(4, 0).UTC()},
 		Updates:        []string{"raise"},
 		Jitter:         []TimerJitter{{TimerID: 4, Most: time.Second}},
 		Taken:          []TakenEvent{{7, "approved", time.Unix(1, 0).UTC(), Trace{"00-1", "a=1"}}, {Number: 9}},

@@ -80,6 +80,8 @@ type Note struct {
 	// Unlisted is set on a [TaskScheduled] that the leader does not add to the steps to check at a forced end: its effect
 	// does not matter, or [Episode].InForce only counts it. It needs [EditionLevel].
 	Unlisted bool
+	// Overdue is set on a [TimerCreated] whose time had passed by that much. It needs [EditionLevel].
+	Overdue time.Duration
 
 	// The other fields are for [ExecutionRewound].
 
@@ -229,7 +231,7 @@ func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
-		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted))
+		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -270,6 +272,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.Returned)
 	c.Bool(&n.Again)
 	c.Bool(&n.Unlisted)
+	pack.Number(c, &n.Overdue)
 }
 
 // bodyField stores a body that may be nil.

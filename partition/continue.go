@@ -131,10 +131,15 @@ func firstMessages(r *Record, t Turn, end *history.ExecutionCompleted) []*InboxM
 	if t.Episode.Cancel != nil {
 		bodies = append(bodies, t.Episode.Cancel)
 	}
-	bodies = append(bodies, t.Episode.CarriedMessages()...)
 	messages := make([]*InboxMessage, len(bodies))
 	for i, b := range bodies {
 		messages[i] = &InboxMessage{Event: arrivedEvent(t.Began, b)}
+	}
+	for _, e := range t.Episode.CarriedMessages() {
+		if e.Time.IsZero() || e.Time.After(t.Began) {
+			e.Time = t.Began
+		}
+		messages = append(messages, &InboxMessage{Event: e})
 	}
 	return messages
 }
