@@ -42,11 +42,17 @@ race_build() {
     with_race list long -export -test "${race_long[@]}" $race_nodes >/dev/null
 }
 
+# race_test TAGS ARGUMENT… runs tests on one thread. In Go 1.26, all timers of a synctest bubble share one state of the
+# detector, which crashes if two threads use it at once. It still finds races, because it compares the order of accesses.
+race_test() { with_race test "$1" -cpu=1 -timeout 30m "${@:2}"; }
+
 # shellcheck disable=SC2086
 race() {
-  local packages tests status=0
+  local packages tests nodes status=0
   packages=$(race_quick) && tests=$(concurrent_node_tests) || return 1
-  with_race test '' -timeout 30m $packages || status=1
-  with_race test long -timeout 30m -skip "$race_skip" "${race_long[@]}" || status=1
-  with_race test long -timeout 30m -run "$tests" $race_nodes && return $status
+  race_test long -run "$tests" $race_nodes &
+  nodes=$!
+  race_test '' $packages || status=1
+  race_test long -skip "$race_skip" "${race_long[@]}" || status=1
+  wait $nodes && return $status
 }

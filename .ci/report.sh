@@ -68,7 +68,7 @@ failed_tests() {
       for (i = count > keep ? count - keep : 0; i < count; i++) add(last[i % keep], 0)
       count = 0
     }
-    /^ *--- FAIL|^FAIL\t|^panic: |^fatal error: |^WARNING: DATA RACE|^\t\t(Test|Fuzz|Example).* \(.*s\)$/ {
+    /^ *--- FAIL|^FAIL\t|^panic: |^fatal error: |^SIG[A-Z]+: |^signal: |^exit status |ThreadSanitizer|^WARNING: DATA RACE|^\t\t(Test|Fuzz|Example).* \(.*s\)$/ {
       flush(); add($0, 1); inTest = /--- FAIL/; next
     }
     !/^    / { inTest = 0 }
