@@ -39,7 +39,7 @@ func (o *Orchestration) newCall(what string) *future {
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
 		b.called, f.hasUndo = true, b.startsStep
-		f.cleanup = b.cleansUp > 0 || o.shielded() && o.scope.inCanceled()
+		f.cleanup = o.isCleanup()
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {

@@ -34,7 +34,8 @@ const MaxLocked = history.MaxLockSet
 // orchestration has ended in any other way. They survive crashes of nodes.
 //
 // From edition 2 on, a section is a block like [Orchestration.Scope]. Once it is entered, a cancellation reaches it only
-// after the grace; see [WithGrace]. The error and the status then name the section.
+// after the grace; see [WithGrace]. The error and the status then name the section. The status also names one that a
+// termination or a panic has cut short.
 //
 // Critical sections cannot deadlock, because the following rules apply from the request
 // for the locks until their release. They apply to all coroutines of the orchestration,
@@ -44,12 +45,14 @@ const MaxLocked = history.MaxLockSet
 //   - Do not signal locked entities.
 //   - Do not enter another section, and do not start sub-orchestrations that you await.
 //
-// Coroutines that each need a section can take turns with a [Mutex].
+// Coroutines that each need a section can take turns with a [Mutex]. From edition 2 on, an undo or a shielded cleanup
+// waits for the section of another coroutine, for up to [FinishLimit].
 func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ...SectionOption) error {
 	var options sectionOptions
 	for _, opt := range opts {
 		opt(&options)
 	}
+	o.awaitTurnForSection()
 	if err := errors.Join(o.section.checkNesting(), lock.problem(), options.err); err != nil {
 		return fmt.Errorf("enter a critical section over %v: %w", lock, err)
 	}

@@ -200,6 +200,9 @@ func (p operation) signal(from Sender, e history.InstanceID, in any, inType refl
 func (p operation) start(o *Orchestration, s *Section, e history.InstanceID, in any, inType reflect.Type, opts []OperationOption) *future {
 	options := p.options
 	options.apply(opts)
+	if s == nil {
+		o.awaitOtherSection()
+	}
 	f := o.newCall(p.what(e))
 	if f.done {
 		return f

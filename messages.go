@@ -312,6 +312,9 @@ func (u update) handle(o *Orchestration, inType, outType reflect.Type, fn func(h
 // Receive returns a future of the next update. Updates are buffered until they are
 // received, in order. The orchestrator may wait before it replies with [Asked.Reply]. An
 // update without a reply fails when the orchestration ends.
+//
+// Updates also wait between two scopes that receive them. To refuse those that come too late, give the whole
+// orchestration an [Update.Check].
 func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
 	return Future[Asked[In, Out]]{u.plain.receive(o, reflect.TypeFor[In]())}
 }
@@ -393,6 +396,9 @@ var (
 func (o *Orchestration) payloads() Codec { return o.codec }
 
 func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
+	if o.section != nil && o.section.locks(s.Target) {
+		o.awaitOtherSection()
+	}
 	if err := errors.Join(o.maySend(), o.section.checkSignal(s.Target)); err != nil {
 		return err
 	}

@@ -84,6 +84,8 @@ type running struct {
 	// section is the critical section that the orchestration is in or waits for; nil if
 	// there is none.
 	section *Section
+	// sectionWaits counts the cleanups that wait for its end.
+	sectionWaits int
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {

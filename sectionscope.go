@@ -21,9 +21,16 @@ func (s *Section) run(fn func(*Section) error) error {
 			o.h.Cancel(s.grace, "")
 		}
 	}()
+	unfinished := history.StepToCheck{Step: "the " + s.entered.what, TaskID: s.id(), Cause: history.Unfinished}
+	release, returned := o.h.KeepForForcedEnd(unfinished), false
+	defer func() {
+		if release(); !returned && s.scope.calls > 0 { // it panics
+			o.askForCheck(unfinished, nil)
+		}
+	}()
 	err := o.runBlock(s.scope, func() error { return fn(s) })
-	if s.cut && err != nil {
-		o.askForCheck(history.StepToCheck{Step: "the " + s.entered.what, TaskID: s.id(), Cause: history.Unfinished}, s.scope.err)
+	if returned = true; s.cut && err != nil {
+		o.askForCheck(unfinished, s.scope.err)
 	}
 	return err
 }

@@ -78,6 +78,11 @@ func (h *Handle) KeepInDoubt(id int32, what string) (release func()) {
 	return h.x.inForce.add(history.StepToCheck{Step: what, TaskID: id, Cause: history.OutcomeUnknown})
 }
 
+// KeepForForcedEnd is like [Handle.KeepInForce] for any other work.
+func (h *Handle) KeepForForcedEnd(step history.StepToCheck) (release func()) {
+	return h.x.inForce.add(step)
+}
+
 // InForceIsFull reports whether a further step of [Handle.KeepInForce] would only be counted.
 func (h *Handle) InForceIsFull() bool {
 	return h.x.inForce.steps != nil && h.x.inForce.steps.Len() >= history.MaxToCheck

@@ -54,6 +54,7 @@ const StepRunsOn CauseState = "step-runs-on"
 const (
 	FinishLimitTimer  = "limit for unfinished work"
 	SectionGraceTimer = "grace of a critical section"
+	SectionWaitTimer  = "limit for the wait for a critical section"
 	CleanupLimitTimer = "limit for cleanup"
 )
 

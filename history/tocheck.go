@@ -15,8 +15,8 @@ import (
 // termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
 //
 // A forced end lists the steps of open sagas. In edition 2, it also lists each activity that may have begun, and whose
-// outcome the code has not got. It lists a function of Saga.Add only if the saga also has a Step or a function of
-// Saga.OnFailure, or has begun to undo.
+// outcome the code has not got, and an open critical section. It lists a function of Saga.Add only if the saga also has
+// a Step or a function of Saga.OnFailure, or has begun to undo.
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
 // turn lists the steps of the new history. A listed step that a guarded rewind takes back stays listed until the code

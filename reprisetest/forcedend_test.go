@@ -10,10 +10,15 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 // payFare ends after ten seconds, in the way that its input names.
 var payFare = reprise.NewActivity[string, reprise.None]("fare.pay")
+
+var fareTill = reprise.NewEntity[int]("till").Key("1")
+
+const sectionCutShort = "the critical section over @till@1 was canceled before it had finished"
 
 func payingFare(ctx context.Context, end string) error {
 	if end == "hangs" {
@@ -47,6 +52,11 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 	lateLocal := func(o *orch, opts ...reprise.ActivityOption) error {
 		return errors.Join(o.Sleep(time.Minute), pay("hangs", append(opts, reprise.Local(), reprise.Timeout(20*time.Second))...)(o))
 	}
+	section := func(d time.Duration) func(*orch) error {
+		return func(o *orch) error {
+			return reprise.Critical(o, reprise.Lock(fareTill), func(*reprise.Section) error { return o.Sleep(d) })
+		}
+	}
 	canceled := func(o *orch) error { return o.Within(time.Second/2, pay("hangs")) }
 	handler := func(wait time.Duration) reprise.Retries {
 		return reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return wait, true })
@@ -55,7 +65,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		code      func(*orch) error
 		suspended bool
 		old       bool
-		keyless   bool // the history does not have the key yet
+		keyless   bool // the history has no key for the step
 		want      string
 	}{
 		"running":               {code: pay("hangs"), want: unknown},
@@ -79,6 +89,8 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		"local":                 {code: func(o *orch) error { return lateLocal(o) }, keyless: true, want: unknown},
 		"local without effect":  {code: func(o *orch) error { return lateLocal(o, reprise.NoEffect()) }},
 		"local in edition 1":    {code: func(o *orch) error { return lateLocal(o) }, old: true},
+		"in a section":          {code: section(time.Hour), keyless: true, want: sectionCutShort},
+		"after a section":       {code: section(time.Second)},
 		"beside a saga":         {code: steps(1), want: notUndone + "; " + unknown},
 		"beside a large saga":   {code: steps(23), want: strings.Repeat(notUndone+"; ", 20) + unknown + "; 3 more"},
 		"many": {code: func(o *orch) error {
@@ -120,4 +132,29 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPanicInASectionIsListed(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r, _ := marina(2, func(o *reprise.Orchestration, _ int) error {
+			return reprise.Critical(o, reprise.Lock(fareTill), func(*reprise.Section) error {
+				if _, err := payFare.Call(o, "paid"); err != nil {
+					return err
+				}
+				panic("a bug")
+			})
+		})
+		reprise.Bind(r, payFare, reprise.NoOutput(payingFare))
+		cl, ctx := start(t, r, reprisetest.MayPark()).Client(), t.Context()
+		if _, err := client.Run(ctx, cl, boatTrip, 0, client.WithID("trip")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute) // simulated; the run parks
+		if err := cl.LetFail(ctx, "trip"); err != nil {
+			t.Fatal(err)
+		}
+		if in, err := cl.Wait(ctx, "trip"); err != nil || history.DescribeSteps(in.ToCheck) != sectionCutShort {
+			t.Errorf("got %v, %v; want %q", in.ToCheck, err, sectionCutShort)
+		}
+	})
 }
