@@ -143,7 +143,9 @@ func (j judge) published(r run, s Step, saw *sight) {
 		}
 	}
 	forked := slices.Contains(j.repairs, Fork) || slices.Contains(j.repairs, ForkRedo) // it lacks the items of what it has copied
-	missed := saw.Announced && results[string(saw.Receipt)] == 0 && !forked
+	// A restart begins with empty streams, but with the input of the last execution, which reports the earlier steps.
+	inherited := slices.Contains(j.repairs, Restart) && r.job.Seen[s.Path] != nil && saw.To.Before(r.Created)
+	missed := saw.Announced && results[string(saw.Receipt)] == 0 && !forked && !inherited
 	if missed || plain != len(results) || slices.ContainsFunc(slices.Collect(maps.Values(results)), func(n int) bool { return n > 1 }) {
 		j.complain(publishedOnce, "%s has published %q, and its code saw %q for %s", r.ID, r.passed, saw.Receipt, s.Path)
 	}

@@ -251,3 +251,9 @@ func TestKeptFailureOfANewStepHasNotBegun(t *testing.T) {
 	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 21,
 		Then: []Repair{{Do: RewindFrom, Back: 1}, {Do: RewindFrom}}, Steps: []Step{step(Charge), both, step(Charge, NoUndo, DownTwice)}}}})
 }
+
+func TestRestartAfterContinueAsNewHasNoOldItems(t *testing.T) {
+	check(t, Case{With: []Feature{Edition2}, Programs: []Program{
+		{Then: []Repair{{Do: Restart}}, Steps: []Step{{Do: Charge}, {Do: Continue}}},
+	}})
+}
