@@ -153,8 +153,8 @@ func TestPanicInASectionIsListed(t *testing.T) {
 		if err := cl.LetFail(ctx, "trip"); err != nil {
 			t.Fatal(err)
 		}
-		if in, err := cl.Wait(ctx, "trip"); err != nil || history.DescribeSteps(in.ToCheck) != sectionCutShort {
-			t.Errorf("got %v, %v; want %q", in.ToCheck, err, sectionCutShort)
+		if got := history.DescribeSteps(stepsAtEnd(t, cl)); got != sectionCutShort {
+			t.Errorf("got %q; want %q", got, sectionCutShort)
 		}
 	})
 }
