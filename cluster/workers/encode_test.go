@@ -64,7 +64,7 @@ func FuzzEncoder(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			byLibrary.adapt(want)
+			byLibrary.adapt(want, false)
 			same(got, want)
 		}
 

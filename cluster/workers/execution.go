@@ -92,8 +92,12 @@ func (x *execution) add(e history.Event) (encoded []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
+		note, err := e.Note()
+		if err != nil {
+			return nil, err
+		}
 		x.follow(e, m)
-		if !x.adapt(m) {
+		if !x.adapt(m, note.Recalled && utf8.Valid(history.PayloadOf(e.Body))) {
 			return nil, nil
 		}
 		past.message(pastEventsField, func() { past.data, err = wiretext.Append(past.data, m) })
@@ -110,14 +114,14 @@ func (x *execution) add(e history.Event) (encoded []byte, err error) {
 }
 
 // adapt changes the wire form of an event for workers, and reports whether they get it at all. m may be nil.
-func (x *execution) adapt(m *durabletask.HistoryEvent) bool {
+func (x *execution) adapt(m *durabletask.HistoryEvent, recalled bool) bool {
 	if m == nil || m.GetExecutionSuspended() != nil || m.GetExecutionResumed() != nil || m.GetExecutionRewound() != nil {
 		return false // the server has done what these events ask of a worker
 	}
 	if started := m.GetExecutionStarted(); started != nil {
 		started.OrchestrationInstance.ExecutionId = wire.FromText(string(x.key.Execution)) // a rewind changes it
 	}
-	trimPayload(m)
+	trimPayload(m, recalled)
 	return true
 }
 

@@ -32,8 +32,9 @@ func callInput(m *wrapperspb.BytesValue) history.Payload {
 }
 
 // trimPayload removes the payload of an event if it is empty (see [unlessEmpty]), or if a replay does not need it:
-// the code computes its inputs and tags again, and SDKs compare only IDs and names.
-func trimPayload(m *durabletask.HistoryEvent) {
+// the code computes its inputs and tags again, and SDKs compare only IDs and names. recalled is set for the step of a
+// saga, whose undo needs the recorded input.
+func trimPayload(m *durabletask.HistoryEvent, recalled bool) {
 	dropIfEmpty := func(payload **wrapperspb.BytesValue) {
 		if len((*payload).GetValue()) == 0 {
 			*payload = nil
@@ -41,9 +42,13 @@ func trimPayload(m *durabletask.HistoryEvent) {
 	}
 	switch t := m.GetEventType().(type) {
 	case *durabletask.HistoryEvent_TaskScheduled:
-		t.TaskScheduled.Input, t.TaskScheduled.Tags = nil, nil
+		if t.TaskScheduled.Tags = nil; !recalled {
+			t.TaskScheduled.Input = nil
+		}
 	case *durabletask.HistoryEvent_SubOrchestrationInstanceCreated:
-		t.SubOrchestrationInstanceCreated.Input, t.SubOrchestrationInstanceCreated.Tags = nil, nil
+		if t.SubOrchestrationInstanceCreated.Tags = nil; !recalled {
+			t.SubOrchestrationInstanceCreated.Input = nil
+		}
 	case *durabletask.HistoryEvent_EntityOperationCalled:
 		t.EntityOperationCalled.Input = nil
 	case *durabletask.HistoryEvent_EntityOperationSignaled:

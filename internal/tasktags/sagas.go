@@ -101,7 +101,7 @@ func callIn(e history.Event) (step history.AwaitedStep, what string, tags map[st
 // Annotate gives a new decision the note that a saga in Go would give it.
 func (s *Steps) Annotate(e *history.Event) {
 	step, _, tags := callIn(*e)
-	note := history.Note{InSaga: step.Child != "" && (len(s.byLabel) > 0 || tags[stepTag] != "")}
+	note := history.Note{InSaga: step.Child != "" && (len(s.byLabel) > 0 || tags[stepTag] != ""), Recalled: tags[stepTag] != ""}
 	if label := tags[undoesTag]; label != "" {
 		note.Undo = &history.UndoNote{Step: label, Since: s.groupOf(e.ID, tags), DatedFrom: e.ID, OwnKeys: isSet(tags, ownKeysTag)}
 		if f := s.byLabel[label]; f != nil {
@@ -109,7 +109,7 @@ func (s *Steps) Annotate(e *history.Event) {
 		}
 		note.Undo.Step = history.Shorten(note.Undo.Step, 200)
 	}
-	if note.InSaga || note.Undo != nil {
+	if note.InSaga || note.Recalled || note.Undo != nil {
 		e.Extra = append(note.Extra(), e.Extra...)
 	}
 }

@@ -30,6 +30,9 @@ export class Driver {
   /** Each call gets these tags. */
   tags: Record<string, string> = {};
   readonly #o: OrchestrationContext;
+  readonly #turn: Turn;
+  /** By action; undefined until an undo needs one. */
+  #inputs: Map<number, string> | undefined;
   readonly #repairs: Repairs;
   /** Undefined without an edition. */
   readonly #inbox: Inbox | undefined;
@@ -45,6 +48,7 @@ export class Driver {
 
   constructor(o: OrchestrationContext, turn: Turn, hasDescriptor: boolean) {
     this.#o = o;
+    this.#turn = turn;
     this.#repairs = new Repairs(o, turn);
     this.hasDescriptor = hasDescriptor;
     this.hasEdition = hasDescriptor && claimEdition(o, () => this.#report());
@@ -75,6 +79,17 @@ export class Driver {
   /** Returns a text that is unique in the run, and the same in each replay. */
   newLabel(): string {
     return String(++this.#labels);
+  }
+
+  /** Returns the JSON with which the step of a saga has run; undefined if the history lacks it. */
+  recordedInput(action: number): string | undefined {
+    this.#inputs ??= new Map(
+      this.#turn.history().flatMap((event) => {
+        const input = event.getTaskscheduled()?.getInput() ?? event.getSuborchestrationinstancecreated()?.getInput();
+        return input ? [[event.getEventid(), input.getValue()] as const] : [];
+      }),
+    );
+    return this.#inputs.get(action);
   }
 
   /** Throws if the code has made a mistake. Shielded clean-up goes on after an earlier one. */

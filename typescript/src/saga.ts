@@ -1,9 +1,11 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
+import { Activity } from "./activity.ts";
 import { Driver } from "./driver.ts";
+import { Orchestrator } from "./orchestrator.ts";
 import { CompensationError, needsUndo } from "./outcomes.ts";
 import { Scope } from "./scope.ts";
 import { resultOf, shielded, type Steps, tagged, watched } from "./steps.ts";
-import { Until } from "./tasks.ts";
+import { lastAction, Until } from "./tasks.ts";
 
 /** An Activity or an Orchestrator. */
 export interface Step<In, Out, Options = never> {
@@ -13,9 +15,10 @@ export interface Step<In, Out, Options = never> {
 
 /**
  * Undoes a step, and must accept that there may be nothing to undo. An Activity or an Orchestrator gets the step's input.
- * A function gets its output, or undefined if the outcome is unknown.
+ * A function gets its output, or undefined if the outcome is unknown, and that input.
+ * The input is the one with which the step ran, even if a later release computes another.
  */
-export type Undo<In, Out> = Step<In, unknown> | ((output: Out | undefined) => Steps<unknown>);
+export type Undo<In, Out> = Step<In, unknown> | ((output: Out | undefined, input: In) => Steps<unknown>);
 
 export interface SagaOptions {
   /** The steps give services a key of their own, and not attempt.key. A rewind then refuses to redo them. */
@@ -73,7 +76,13 @@ export class Saga {
     this.#driver.tags = { ...outer, "reprise.step": label, "reprise.saga": this.#label };
     try {
       const task = step.start(this.#o, input, options);
-      const undoStep = () => (typeof undo === "function" ? undo(task.result) : resultOf(undo.start(this.#o, kept.input)));
+      const action = lastAction(this.#o);
+      const undoStep = () => {
+        // Any other Step may pass something else than its input to its call.
+        const recorded = step instanceof Activity || step instanceof Orchestrator ? this.#driver.recordedInput(action) : undefined;
+        const ranWith = recorded ? (JSON.parse(recorded) as In) : kept.input;
+        return typeof undo === "function" ? undo(task.result, ranWith) : resultOf(undo.start(this.#o, ranWith));
+      };
       if (task instanceof Until) return task as Task<Out>; // the driver has refused it
       this.#scope.unseen.add(task);
       this.#steps.push({ name: step.name, label, task, undo: undoStep });

@@ -133,3 +133,28 @@ test("a failed saga cancels its open calls, and undoes a step that has thrown a 
     assert.deepEqual(refunds, atOnce ? [8] : [10, 8]);
   }
 });
+
+test("an undo gets the input with which its step ran, although a later release computes another", async () => {
+  const [Book, Unbook] = [new Activity<string, unknown>("book"), new Activity<string, unknown>("unbook")];
+  const [Trip, Leg] = [new Orchestrator<null, unknown>("trip"), new Orchestrator<string, unknown>("leg")];
+  const undone: string[] = [];
+  let release = "old";
+  await node.startWorker((worker) => {
+    worker.bind(Book, (_, what) => charges.emit(what));
+    worker.bind(Unbook, (_, what) => undone.push(what.trim()));
+    worker.bindOrchestrator(Leg, (o, what) => Book.call(o, what));
+    worker.bindOrchestrator(Trip, (o) =>
+      Saga.run(o, async function* (saga) {
+        yield* saga.call(Book, Unbook, `${release} room`.padEnd(200_000));
+        yield* saga.call(Leg, Unbook, `${release} flight`);
+        yield* saga.call(Book, (_, what) => Unbook.call(o, what), `${release} car`);
+        return yield* Approval.wait(o);
+      }),
+    );
+  });
+  const [, run] = await Promise.all([once(charges, "old car"), client.start(Trip, "trip", null)]);
+  release = "new";
+  await node.command("cancel", run.id);
+  await assert.rejects(run.result(), { status: "Canceled" });
+  assert.deepEqual(undone, ["old car", "old flight", "old room"]);
+});
