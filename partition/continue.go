@@ -94,7 +94,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated, next.rewoundUpdates = r.repeated, r.rewoundUpdates
-	next.Release, next.OtherReleases = r.Release, r.OtherReleases
+	next.Writer, next.Release, next.OtherReleases = r.Writer, r.Release, r.OtherReleases
 	next.EndingChildren = hasFormer
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear = r.FollowsUnclear
@@ -117,6 +117,11 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 // or was rewound to its start and has done nothing.
 func (r *Record) NeedsVersion() bool {
 	return r.Version == "" && r.Episodes == 0 && (r.Status == history.Pending || r.InFirstExecution() && !r.MayRepeat())
+}
+
+// JustContinued reports whether the instance has continued as new, and has had no turn since.
+func (r *Record) JustContinued() bool {
+	return r.Episodes == 0 && r.HistoryOf == "" && r.FirstExecution != ""
 }
 
 // InFirstExecution reports whether the instance is known not to have continued as new.

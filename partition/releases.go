@@ -89,7 +89,7 @@ func (s Sample) ReleaseRuns(r Reader, open int, since time.Time) (runs ReleaseRu
 	counts := make(map[OpenRuns]int64)
 	filter := history.Filter{Status: []history.Status{history.Pending, history.Running, history.Suspended}}
 	next, err := Search{Partition: s.Partition, Hub: s.Hub, Filter: filter, MaxRows: open}.Find(r, func(_ Address, rec *Record) (bool, error) {
-		if rec.Worker == nil && (rec.Episodes > 0 || rec.Caller != 0 || rec.HistoryOf != "") {
+		if rec.Worker == nil && (rec.Episodes > 0 || rec.release() != 0 || rec.HistoryOf != "") {
 			counts[OpenRuns{Name: rec.Name, Release: rec.release()}]++
 		}
 		return true, nil
@@ -181,6 +181,9 @@ func findFailingStep(r Reader, q Search, since time.Time) (found []time.Time, _ 
 func recentRun(id history.InstanceID, rec *Record) RecentRun {
 	parked := rec.IsParked() && rec.Parked.Cause != Unbound && rec.Parked.Cause != NoRoom && !rec.Parked.LacksMemory()
 	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Updated: rec.Updated, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
+	if rec.JustContinued() { // its Writer is not to blame for its first turn
+		run.Release = rec.Caller
+	}
 	if run.Failed = parked || rec.Status == history.Failed; !rec.Status.Ended() {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()
 		run.Underway, run.Steps = !parked && !rests, rec.LastID+1

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -87,6 +88,9 @@ func inOrder[A any](r *rollout.Route, run func(releases) (A, error)) (answer A, 
 	}
 	if len(r.Last) > 0 && doesNotFit(err) {
 		then(r.Last)
+	}
+	if r.Writer != 0 && !slices.Contains(r.First, r.Writer) && reason.Of(err).Code == reason.UnknownField {
+		then(releases{r.Writer})
 	}
 	return answer, err
 }

@@ -140,6 +140,8 @@ func GivesVersion(e history.Episode) bool {
 type Origin struct {
 	// Last is the release that has run its last episode, and Caller the one that has started it as a child. 0: none is known.
 	Last, Caller uint64
+	// Continued is the release that has just continued it as new, and so has written its input. Last is 0 then.
+	Continued uint64
 	// Home names the release of Go workers to which a run of edition 2 belongs.
 	Home string
 	// Created is zero before the first episode of an instance that has continued as new.

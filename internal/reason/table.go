@@ -94,7 +94,7 @@ var (
 var table = []row{
 	{code: Unbound, label: "unbound", title: "no node binds %s", person: true},
 	{code: Mismatch, label: "nondeterministic", person: true, advice: []Advice{
-		{Text: "Run the release that started it on at least one {host}. It continues there at once"},
+		{Text: "Run the release that started it on at least one {host}. It continues there at once, unless a canary or a withdrawal keeps it from that release"},
 		{Text: "Then deploy your change so that only new runs get it, with a patch (o.Patched in Go) or a new version; see {recipe}"},
 		{"Write a test that fails until the code fits", "repro"},
 	}},
@@ -115,7 +115,7 @@ var table = []row{
 		{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", "entity"},
 	}},
 	{code: Panicked, label: "panicked", person: true, advice: []Advice{
-		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself. The log of the {host} that ran it has the stack, unless errors are encrypted"},
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the stack, unless errors are encrypted"},
 		{"Or let the run fail. If it uses a saga, that undoes its completed steps. Its status then has the message and the stack, also encrypted ones", "let-fail"},
 	}},
 	{code: CodecFails, decodes: true, label: "codec", person: true,

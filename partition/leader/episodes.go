@@ -202,11 +202,10 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 }
 
 func originOf(r *partition.Record) contract.Origin {
-	o := contract.Origin{Last: r.Writer, Caller: r.Caller, Rewound: r.HistoryOf != ""}
-	if r.Episodes > 0 || o.Rewound || r.FirstExecution == "" {
-		o.Created = r.Created
+	if r.JustContinued() {
+		return contract.Origin{Caller: r.Caller, Continued: r.Writer}
 	}
-	return o
+	return contract.Origin{Last: r.Writer, Caller: r.Caller, Created: r.Created, Rewound: r.HistoryOf != ""}
 }
 
 // launch starts a job. Run does not wait for it, because the code of an orchestrator may never yield.

@@ -163,3 +163,37 @@ func TestWorkersWithOnlyActivitiesGetTheCallsOfTheirRelease(t *testing.T) {
 		}
 	})
 }
+
+// lending starts a release whose loans continue as new each minute, with the state next.
+func lending[State any](s *shop, name string, next State) *testGoWorker {
+	r, loan := reprise.NewRegistry(reprise.Edition(2)), reprise.NewOrchestrator[State, string]("loan")
+	reprise.Bind(r, loan, func(o *reprise.Orchestration, _ State) (string, error) {
+		if _, err := reprise.WithTimeout(o, time.Minute, salePay.Receive(o)); !errors.Is(err, reprise.ErrTimeout) {
+			return name, err
+		}
+		return "", loan.ContinueAsNew(o, next)
+	})
+	return s.goWorker(name, "n1", r, func(c *goworker.Config) { c.Program = name })
+}
+
+func TestAStoppedCanaryKeepsTheRunsThatOnlyItCanContinue(t *testing.T) {
+	type plain struct{ Balance int }
+	type withInterest struct{ Balance, Interest int }
+	for want, next := range map[string]withInterest{"v1": {Balance: 1}, "v2": {Balance: 1, Interest: 2}} {
+		withShop(t, func(t *testing.T, s *shop) {
+			lending(s, "v1", plain{1})
+			s.canary("v2", 100, false)
+			lending(s, "v2", next)
+			settleWork()
+			loan := s.launch(s.liveNode(), startOf("loan", "loan", plain{1}))
+			settleWork()
+			s.canary("v2", 0, false)
+			time.Sleep(150 * time.Second) // simulated; it continues as new twice
+			if _, uses := s.releases(); uses[want].Open != 1 {
+				t.Errorf("the releases are %+v; want the loan on %s", uses, want)
+			}
+			s.pay(loan)
+			s.wantOutcome(want, loan)
+		})
+	}
+}

@@ -72,6 +72,8 @@ type Run struct {
 type Route struct {
 	// Second is asked if First has no room, or cannot go on. Last is asked only if no code before it fits the step.
 	First, Second, Last []uint64
+	// Writer has written the input of a run that has continued as new. It is asked if the others would drop a field.
+	Writer uint64
 	// Wait says why none may run it now. [IndexConfig].Freed is called when that may have changed.
 	Wait error
 }
@@ -246,7 +248,7 @@ func (x *Index) routeWithCanary(r Run, c history.Canary) *Route {
 	case len(canaries) > 0 && isNew && !r.Begun && (home == 0 || known) && draws(c, r.Instance):
 		return &Route{First: ids(canaries), Last: ids(others)}
 	case len(others) > 0:
-		return &Route{First: ids(others), Last: ids(canaries)}
+		return &Route{First: ids(others), Last: ids(canaries), Writer: r.Continued}
 	case !slices.ContainsFunc(present, isCanary):
 		return &Route{}
 	}
