@@ -63,7 +63,7 @@ type Instance struct {
 	// there is no deadline.
 	Deadline time.Time
 	// CancelRequested is when a client or the parent canceled the orchestration; zero if
-	// that has not happened, or if the orchestration has ended.
+	// that has not happened, or if the orchestration has ended. From edition 2 on, one that has completed anyway keeps it.
 	CancelRequested time.Time
 	CancelReason    string
 	// Suspended is when the instance was suspended, for SuspendReason; zero if it is not suspended.

@@ -387,7 +387,9 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	r.Awaits, r.Updates, r.Retries, r.bases = nil, nil, nil, nil
-	r.CancelRequested, r.CancelReason, r.Overrun = time.Time{}, "", nil
+	if r.Overrun = nil; r.Edition < 2 || r.Status != history.Completed { // otherwise nothing would show that it came too late
+		r.CancelRequested, r.CancelReason = time.Time{}, ""
+	}
 	r.Suspended, r.SuspendReason = time.Time{}, ""
 	if err := keepUntaken(s, a, r, t); err != nil {
 		return err

@@ -28,7 +28,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 			all = append(all, Advice{"Or end it without its cleanup", a.about("terminate")})
 		}
 		for _, c := range facts.Causes { // a timer may be the time limit of an update
-			if last.Cause.Kind == history.WaitsForTimer && c.Kind == history.WaitsForUpdate && c.More == 0 {
+			if last.Cause.Kind == history.WaitsForTimer && last.Cause.State == "" && c.Kind == history.WaitsForUpdate && c.More == 0 {
 				all = append(all, Advice{"If the timer is the time limit for an update, send that", a.on(c)[0].Command})
 			}
 		}

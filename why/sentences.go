@@ -26,6 +26,9 @@ func atRest(a advisor, f Facts) Answer {
 		}
 		return Answer{Sentences: []string{ended, fmt.Sprintf("The reason is %q.", history.BriefReason(history.JoinLines(f.Failure.Message)))}}
 	}
+	if f.Canceling {
+		return Answer{Sentences: []string{ended, "It was canceled, but its code has returned success anyway."}}
+	}
 	return Answer{Sentences: []string{ended}}
 }
 

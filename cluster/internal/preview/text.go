@@ -196,7 +196,7 @@ func (s *consequences) ofResume(in leader.Instance) {
 
 func (s *consequences) ofRestart(in leader.Instance, newID bool) {
 	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
-	s.add("All activities run again, also those that succeeded. They get new idempotency keys.")
+	s.add("All activities run again, also those that succeeded. They get new idempotency keys. AtMostOnce does not prevent that.")
 	switch {
 	case !newID && in.KeptForCheck:
 		s.add("The new instance replaces this one, and inherits its steps to check with their histories. The result is deleted.")

@@ -68,3 +68,16 @@ func TestWhyExplainsTheEndOfWork(t *testing.T) {
 		})
 	}
 }
+
+func TestWhyTellsOfACancellationThatCameTooLate(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		bindStory(r)
+		ship := orchestrator(r, "ship", func(o *orch, _ none) (none, error) { return Stubborn.Call(o, "parcel") })
+		c := start(t, r)
+		h := run(t, c, ship, "story", none{})
+		time.Sleep(time.Second) // simulated; the parcel is leaving
+		cancels(t, c)
+		get(h.Result(t.Context()))(t)
+		expect(t, "why", get(c.Why(t.Context(), "story"))(t).Sentences[:2], "[story has ended: Completed. It was canceled, but its code has returned success anyway.]")
+	})
+}

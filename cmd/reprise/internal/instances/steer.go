@@ -51,7 +51,7 @@ func RestartCommand(p *cli.Program) *cobra.Command {
 activities run again. If it has continued as new, that applies only to its last execution.
 Print the ID of the new instance.
 
-The new instance gets none of the events that the old one has received, so send them again.
+The new instance gets none of the events that the old one has received, so send them again, with new message IDs.
 
 The new instance replaces the old one, which must have ended. With --new-id or --id, the
 old one stays as it is, and may still run.`,
