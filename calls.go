@@ -154,7 +154,7 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		err = &timeoutError{last.Error(), last}
 	}
 	f.aborted = aborted
-	if f.cleanup && !aborted {
+	if f.cleanup || aborted && child && last != nil && last.failure.Type != history.FailureCanceled { // its own cleanup has failed
 		f.o.cleanupErrors = append(f.o.cleanupErrors, err)
 	}
 	f.settle(nil, err)

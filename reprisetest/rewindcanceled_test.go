@@ -143,7 +143,7 @@ func TestRewindOfAParentAndACanceledChild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := auction(t, "-a", "-b")
 		w.withdraws(parent, "lot", "a b")
-		w.refused(w.rewind(""), `"lot" was canceled before it failed`)
+		w.refused(w.rewind(""), `"lot" was canceled`)
 		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "sell")
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -152,4 +152,41 @@ func TestRewindOfAParentAndACanceledChild(t *testing.T) {
 		w.breaks()
 		w.ends("order", w.rewind(""), history.Completed, "advertise sell")
 	})
+}
+
+func TestRewindOfAParentSellsNoWithdrawnLot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, parent := reprise.NewRegistry(reprise.Edition(2)), reprise.NewOrchestrator[reprise.None, reprise.None]("auction")
+		reprise.Bind(r, parent, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			return kioskOrder.Call(o, in, reprise.ChildID("lot"))
+		})
+		w := newKioskIn(r, t, startInNode, sellLot)
+		w.withdraws(parent, "lot", "a b -b -a")
+		w.refused(w.rewind(history.RedoUndone), `"lot" was canceled`)
+		keep := &history.Guard{Decisions: []history.Decision{{Choice: history.KeepFailure, Step: kioskOrder.Name()}}}
+		w.ends("order", w.Client().RewindWith(t.Context(), "order", client.RewindOptions{Guard: keep}), history.Failed, "")
+	})
+}
+
+func TestCanceledRunFailsWithItsCleanup(t *testing.T) {
+	refund := func(o *reprise.Orchestration) error {
+		_, err := kioskUndo.Call(o, "a", reprise.Retry(3, time.Minute))
+		return err
+	}
+	for name, c := range map[string]struct {
+		root    reprise.Orchestrator[reprise.None, reprise.None]
+		cleanup func(*reprise.Orchestration) error
+	}{
+		"that times out": {kioskOrder, func(o *reprise.Orchestration) error { return o.Within(time.Second, refund) }},
+		"in a child":     {kioskOuter, refund},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+					return errors.Join(o.Sleep(time.Hour), o.Shielded(c.cleanup))
+				}, "-a")
+				w.withdraws(c.root, "order", "")
+			})
+		})
+	}
 }

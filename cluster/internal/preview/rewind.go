@@ -291,8 +291,8 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastReq
 		t.addRefused(id, cmp.Or(displaced, f.Obstacle))
 		return nil
 	case f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats():
-		t.refuse(fmt.Sprintf("its sub-orchestration %q was canceled before it failed, and would forget that and do the rest of its work; "+
-			"finish its cleanup first, or add --allow-repeats to take the cancellation back", id), history.ObjectionCanceled)
+		t.refuse(fmt.Sprintf("its sub-orchestration %q was canceled, and would forget that and do the rest of its work; "+
+			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionCanceled)
 	}
 	t.out.Reached = append(t.out.Reached, id)
 	t.plan.addChild(f.Rewind.Plan)

@@ -156,11 +156,12 @@ func (p *Past) failures() (all []*Decision, canceled int64) {
 	return all, canceled
 }
 
-// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. A run that has
-// failed at a limit was canceled by the server, and a rewind is meant to take that back.
+// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. From edition 2 on,
+// a child that has ended as canceled counts, too. A run that has failed at a limit was canceled by the server, and a
+// rewind is meant to take that back.
 func (p *Past) canceledIn() int64 {
-	f := p.End.Failure
-	if p.End.Status != history.Failed || f != nil && (f.Type == history.FailureFlooded || f.Type == history.FailureStreamFull) {
+	f, counts := p.End.Failure, p.End.Status == history.Failed || p.End.Status == history.Canceled && p.hasEdition
+	if !counts || f != nil && (f.Type == history.FailureFlooded || f.Type == history.FailureStreamFull) {
 		return -1
 	}
 	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool {
