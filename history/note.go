@@ -49,7 +49,7 @@ type Note struct {
 	// ClockRead is set on the first step, message or end after the code has read the clock. It is the position in the
 	// history, from 1, of the episode that has done so last.
 	ClockRead int64
-	// Recalled is set on a decision whose large input a replay needs, for a retry or an undo.
+	// Recalled is set on a decision whose input a replay needs, for a retry or an undo. Go code sets it only for a large one.
 	Recalled bool
 	// Begins is set on the pause before a local activity. It has only the input.
 	Begins *LocalNote
@@ -208,17 +208,34 @@ var noteTag = binary.AppendUvarint(nil, 50100<<3|2)
 // HasNote reports whether the event has a note.
 func (e Event) HasNote() bool { return bytes.HasPrefix(e.Extra, noteTag) }
 
-// Note returns the note of the event, or the zero value. From [EditionLevel] on, other fields may follow it in Extra.
-func (e Event) Note() (n Note, err error) {
-	field, ok := bytes.CutPrefix(e.Extra, noteTag)
-	if !ok {
-		return n, nil
+// ExtraBehindNote returns Extra without the note. It returns nil if the note is cut off.
+func (e Event) ExtraBehindNote() []byte {
+	_, rest, _ := e.cutNote()
+	return rest
+}
+
+func (e Event) cutNote() (note, rest []byte, ok bool) {
+	field, has := bytes.CutPrefix(e.Extra, noteTag)
+	if !has {
+		return nil, e.Extra, true
 	}
 	size, read := binary.Uvarint(field)
 	if read <= 0 || size > uint64(len(field)-read) {
+		return nil, nil, false
+	}
+	return field[read:][:size], field[read:][size:], true
+}
+
+// Note returns the note of the event, or the zero value. From [EditionLevel] on, other fields may follow it in Extra.
+func (e Event) Note() (n Note, err error) {
+	if !e.HasNote() {
+		return n, nil
+	}
+	record, _, ok := e.cutNote()
+	if !ok {
 		return n, fmt.Errorf("decode the note of event %d: %w", e.ID, pack.ErrMalformed)
 	}
-	c := pack.OpenRecord(field[read:][:size])
+	c := pack.OpenRecord(record)
 	n.fields(c)
 	if err := c.Close(); err != nil {
 		return Note{}, fmt.Errorf("decode the note of event %d: %w", e.ID, err)

@@ -98,9 +98,10 @@ func (g *guarded) reuseResults() error {
 	return nil
 }
 
-// mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
+// mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too. An
+// activity cannot run again then: its key belongs to the old input.
 func (g *guarded) mayReuse(old *kept) bool {
-	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || old.Mark.Has(history.RunAgain, g.choices)
+	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || old.Mark.Has(history.RunAgain, g.choices) && !old.Unclear
 }
 
 // reuseLocal is [guarded.reuseResults] for the next local activity. The old row gets the new input, so that the host finds it.

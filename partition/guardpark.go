@@ -150,7 +150,7 @@ func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]
 		line := &t.Steps[i]
 		line.Reason, line.Choices = history.ReasonOtherInput, []history.Choice{history.KeepResult, history.Ignore}
 		if !old.isDone() && g.choices.Has(history.KeepResult, line.Name) {
-			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
+			line.Choices = []history.Choice{history.KeepFailure, history.Ignore}
 		}
 		if showInputs(line, old.Input, input); p.Held.Target != line.Target {
 			line.NewTarget = p.Held.Target

@@ -29,7 +29,34 @@ func (w *rewinding) keepDecisions() error {
 			}
 		}
 	}
+	if err := w.keepUnfiredTimers(inline); err != nil {
+		return err
+	}
 	return w.keepReplies(inline)
+}
+
+// keepUnfiredTimers gives a guarded rewind an empty row for each lost timer that has not fired, if a later one with its
+// duration has. Timers take these rows in order, so the earlier one would otherwise fire at once.
+func (w *rewinding) keepUnfiredTimers(inline int) error {
+	fired := make(map[uint64]bool)
+	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
+		if w.Guard == nil || d.Row < w.Cut {
+			break
+		}
+		if d.Body.Kind() != history.KindTimerCreated || d.Skipped || d.Void {
+			continue
+		}
+		switch same, ok := sameness(d.Event, w.Past.Rows[d.Row][0].Time); {
+		case !ok:
+		case d.Outcome != nil:
+			fired[same] = true
+		case fired[same]:
+			if err := keepBeside(w, w.r, rows.KeptPrefix(w.a, same), d.ID, kept{}, inline); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // inlineBytes returns how many bytes of a kept row are in the entry itself.

@@ -52,7 +52,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	allowed := o.Undone.AllowsRepeats()
 	objects := o.Form >= WithNotes && !allowed
 	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
-	if refusal == nil && itemsErr == nil {
+	if refusal = cmp.Or(refusal, w.CheckSections()); refusal == nil && itemsErr == nil {
 		itemsErr = w.findItems(s, earlier.Left, allowed)
 	}
 	if !objects {
@@ -124,7 +124,7 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 			repeated++
 		}
 		if _, ok := d.Body.(*history.EntityLockRequested); ok && (d.CanceledRow < 0 || d.IsOpen(w.Cut)) {
-			return rewind.NotRewindable(rewind.Refuse(history.ObjectionLock, "it failed in a critical section, and others may have changed the entities since; restart it instead"))
+			return w.RefuseSection()
 		}
 	}
 	for _, events := range w.Past.Rows[w.Cut:] {

@@ -125,7 +125,7 @@ func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 	case has(history.ObjectionKeepOnly) && choice.Choice() != history.KeepUndone:
 		return []Way{keep.with("Otherwise start a new orchestration, whose steps have new keys")}
 	case has(history.ObjectionUndone) && choice.Choice() == "":
-		return []Way{undone(history.RedoUndone, "Run the undone steps again, with new idempotency keys. A refunded payment is charged again"), keep}
+		return []Way{undone(history.RedoUndone, "Run the undone steps again, with new idempotency keys. For example, a refunded payment is charged again"), keep}
 	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):
 		w.Change.Guard = w.Change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
 		return []Way{w.with(AloneText)}

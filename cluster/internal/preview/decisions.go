@@ -40,7 +40,7 @@ func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
 var choiceEffects = map[history.Choice]string{
 	history.RunAgain:    "%s runs again, even if a later step has replaced it.",
 	history.KeepFailure: "%s does not run again. The code gets its old failure.",
-	history.KeepResult:  "%s keeps its old result, even if the code asks with another input.",
+	history.KeepResult:  "%s keeps its old result if it has one, even if the code asks with another input.",
 	history.Ignore:      "The run goes on whatever becomes of %s. That step acts a second time if its input changes.",
 }
 

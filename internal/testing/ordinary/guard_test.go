@@ -152,6 +152,14 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 			}
 			return w.do(o, "mail:receipt", "ship:1!")
 		}, rewinds: []rewound{{"undone=redo", "Completed", "mail:receipt pay:monday pay:tuesday refund:monday ship:1"}}},
+		"a time limit before a sleep that is as long": {forms: []string{asActivity}, code: func(w *outage, o *orch) (err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err := reprise.WithTimeout(o, time.Minute, reprise.Step(o, &saga, w.steps["pay"], w.refund, "A")); err != nil {
+				return err
+			}
+			return errors.Join(o.Sleep(time.Minute), w.do(o, "ship:1!"))
+		}, rewinds: []rewound{{"undone=redo", "Completed", "pay:A pay:A refund:A ship:1"}}},
 		"a redo before a step of the same name": {code: func(w *outage, o *orch) (err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)

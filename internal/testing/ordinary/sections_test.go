@@ -1,10 +1,13 @@
 package ordinary
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // holdPurse is in a critical section for a time.
@@ -46,4 +49,34 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 			toCheck: "the sale was not undone the critical section over @purse@ann was canceled before it had finished",
 		},
 	})
+}
+
+func TestRewindFinishesNoSectionWithOldAnswers(t *testing.T) {
+	for name, c := range map[string]struct{ before, inside, after, objections string }{
+		"it fails inside":      {"mail:1", "ship:1!", "mail:2", "[lock]"},
+		"it fails before, too": {"mail:1!", "ship:1!", "mail:2", "[lock]"},
+		"it fails only before": {"mail:1!", "ship:1", "mail:2", "[]"},
+		"it fails afterwards":  {"mail:1", "ship:1", "mail:2!", "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulated(t, func(t *testing.T, r *registry) {
+				w, p := newOutage(r, asActivity), newPurses(r)
+				order := orchestrator(r, "order", func(o *orch, _ none) (_ none, err error) {
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					if _, err := reprise.Step(o, &saga, w.steps["pay"], w.refund, "A").Await(o); err != nil {
+						return none{}, err
+					}
+					return none{}, errors.Join(w.do(o, c.before), reprise.Critical(o, reprise.Lock(purse), func(s *reprise.Section) error {
+						return errors.Join(errorOf(reprise.Do(s, purse, p.Withdraw, 1)), w.do(o, c.inside))
+					}), w.do(o, c.after))
+				})
+				cl := start(t, r)
+				run(t, cl, order, "a", none{})
+				get(cl.Wait(t.Context(), "a"))(t)
+				redo := client.Change{Action: history.Rewind, Undone: history.RedoUndone.AllowRepeats()}
+				expect(t, "objections", get(cl.Preview(t.Context(), "a", redo))(t).Plan.Objections, c.objections)
+			})
+		})
+	}
 }

@@ -257,3 +257,11 @@ func TestRestartAfterContinueAsNewHasNoOldItems(t *testing.T) {
 		{Then: []Repair{{Do: Restart}}, Steps: []Step{{Do: Charge}, {Do: Continue}}},
 	}})
 }
+
+func TestUnclearStepKeepsItsKeyFromAnotherInput(t *testing.T) {
+	for _, with := range [][]Feature{{Timeout, Chained, Stubborn, NoUndo}, {Timeout, Chained, Stubborn, NoUndo, Local}} {
+		check(t, Case{With: []Feature{Edition2, Guarded, OwnNames, ReadsCode}, Programs: []Program{
+			{Number: 10, Then: []Repair{{Do: RewindFrom}}, Steps: []Step{{Do: Charge}, {Do: Charge, With: with}, {Do: Charge, With: []Feature{NoUndo, DownTwice}}}},
+		}})
+	}
+}

@@ -29,7 +29,7 @@ func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild, starts []*Deci
 			case *history.SubOrchestrationInstanceCreated:
 				execution := p.Decisions[e.ID].execution
 				// A worker names a child after its action. Extra is set if that has another ID than the decision.
-				namedAfterAction := len(e.Extra) > 0 && !e.HasNote() && strings.HasPrefix(string(b.Instance), string(execution)+":")
+				namedAfterAction := len(e.ExtraBehindNote()) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":")
 				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
