@@ -141,7 +141,9 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *mess
 	if !ok || m.passed {
 		return nil
 	}
-	lost, edition2 := t.MayHaveLost(m.Event), in.record.Edition >= 2
+	// A request that allows the next run moves on like a stored update, whatever a lost turn has done with it.
+	movesOn := m.request != nil && m.Event.HasNote() && in.record.Status == history.Completed
+	lost, edition2 := t.MayHaveLost(m.Event) && !movesOn, in.record.Edition >= 2
 	if q := m.request; lost && q != nil && (edition2 || q.orStart == nil || q.orStart.started) {
 		ep.answers.concludeUpdate(q, q.command.(*UpdateRequest), in.record, true)
 		m.request = nil
