@@ -3,43 +3,33 @@
 package nodetest
 
 import (
-	"context"
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// The HTTP API has no client that would repeat these requests.
-func TestChangesWaitForTheNextSystemLeader(t *testing.T) {
-	for name, change := range map[string]func(context.Context, *testNode, cluster.Description) error{
-		"withdraw": func(ctx context.Context, n *testNode, _ cluster.Description) error {
-			return n.WithdrawRelease(ctx, "shop", "v2", false)
-		},
-		"record a backup": func(ctx context.Context, n *testNode, d cluster.Description) error {
-			return n.RecordBackup(ctx, d.ClusterID)
-		},
-		"freeze": func(ctx context.Context, n *testNode, _ cluster.Description) error {
-			_, err := n.BeginFreeze(ctx)
-			return err
-		},
-		"drain": func(ctx context.Context, n *testNode, d cluster.Description) error {
-			_, err := n.DrainNode(ctx, d.Partitions[0].Leader)
-			return err
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withThreeNodes(t, func(t *testing.T, w *testCluster) {
-				d := w.eventually(w.nodes["n1"], "the system group has a leader", func(d cluster.Description) bool { return d.Partitions[0].Leader != "" })
-				survivor := w.nodes["n1"]
-				if d.Partitions[0].Leader == "n1" {
-					survivor = w.nodes["n2"]
+// Ready returns when a node says that it leads the system group, and the caller may then change settings at once.
+// The delay of the links stretches the first commit of that leader.
+func TestLeaderOfTheSystemGroupTakesChangesAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		const delay = 10 * time.Millisecond
+		w.network.SetUsual(peer.Fault{MinDelay: delay, MaxDelay: delay})
+		for _, name := range []string{"a", "b", "c"} {
+			w.start(name, 3)
+		}
+		for ctx := w.within(time.Minute); ctx.Err() == nil; time.Sleep(delay / 4) {
+			for name, n := range w.nodes {
+				if !n.Replicas.Leads(layout.SystemGroup) {
+					continue
 				}
-				w.crash(d.Partitions[0].Leader)
-				if err := change(w.within(time.Minute), survivor, d); err != nil {
-					t.Error(err)
+				if _, err := n.Control.System.Change(ctx, func(l *layout.Layout) *layout.Layout { return l }); err != nil {
+					t.Errorf("%s says that it leads, but: %v", name, err)
 				}
-			})
-		})
-	}
+				return
+			}
+		}
+		t.Error("no node leads the system group")
+	})
 }
