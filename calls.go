@@ -39,7 +39,7 @@ func (o *Orchestration) newCall(what string) *future {
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
 		b.called, f.hasUndo = true, b.startsStep
-		f.cleanup = o.isCleanup()
+		f.cleanup = b.cleansUp > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
@@ -154,7 +154,8 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		err = &timeoutError{last.Error(), last}
 	}
 	f.aborted = aborted
-	if f.cleanup || aborted && child && last != nil && last.failure.Type != history.FailureCanceled { // its own cleanup has failed
+	failedInCleanup := child && aborted && last != nil && last.failure.Type != history.FailureCanceled
+	if f.cleanup && !aborted || failedInCleanup {
 		f.o.cleanupErrors = append(f.o.cleanupErrors, err)
 	}
 	f.settle(nil, err)

@@ -45,18 +45,23 @@ const MaxLocked = history.MaxLockSet
 //   - Do not signal locked entities.
 //   - Do not enter another section, and do not start sub-orchestrations that you await.
 //
-// Coroutines that each need a section can take turns with a [Mutex]. From edition 2 on, an undo or a shielded cleanup
-// waits for the section of another coroutine, for up to [FinishLimit].
+// Coroutines that each need a section can take turns with a [Mutex].
+//
+// From edition 2 on, a step that would break these rules waits for the section of another coroutine if the step or the
+// section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then, for up to [FinishLimit].
 func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ...SectionOption) error {
 	var options sectionOptions
 	for _, opt := range opts {
 		opt(&options)
 	}
-	o.awaitTurnForSection()
+	if o = o.here(); options.err == nil {
+		if err := o.awaitTurnForSection(&options); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(o.section.checkNesting(), lock.problem(), options.err); err != nil {
 		return fmt.Errorf("enter a critical section over %v: %w", lock, err)
 	}
-	o = o.here()
 	entered := o.newFuture(fmt.Sprintf("critical section over %v", lock), o.scope.whyNoStep(o.branch()))
 	if entered.done {
 		o.interrupt(entered.err, startsStep)

@@ -65,7 +65,7 @@ func (a *attempts) keepInDoubt() {
 	f := a.future
 	if f.trail.unclear && a.needsListing() {
 		a.inDoubt = true
-		f.waiters = append(f.waiters, a.o.h.KeepInDoubt(f.taskID, f.what))
+		f.waiters = append(f.waiters, a.o.h.KeepForForcedEnd(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: history.OutcomeUnknown}))
 	}
 }
 

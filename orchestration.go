@@ -61,7 +61,7 @@ type running struct {
 	lateSuccesses []*future
 	// besideUndo are such calls that have succeeded while the orchestrator's own function was undoing a saga.
 	besideUndo []*future
-	// cleanupErrors are those of the calls that have failed to clean up after a cancellation or a failure.
+	// cleanupErrors are those of the calls and scopes that have failed to clean up after a cancellation or a failure.
 	cleanupErrors []error
 	// checks has the steps that a person must check.
 	checks map[*check]moment
@@ -84,7 +84,7 @@ type running struct {
 	// section is the critical section that the orchestration is in or waits for; nil if
 	// there is none.
 	section *Section
-	// sectionWaits counts the cleanups that wait for its end.
+	// sectionWaits counts the shielded coroutines that wait for its end.
 	sectionWaits int
 }
 

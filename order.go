@@ -154,6 +154,9 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			if winner, err = rank(futures, messages != nil && stop != nil); winner < 0 && err == nil && stop != nil {
 				err = stop
 			}
+			if winner >= 0 && stop == nil && o.scope.expiredBefore(futures[winner]) {
+				winner = -1 // the timer of that scope is about to cancel it
+			}
 			return winner >= 0 || err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
 		})
 		if winner < 0 {
@@ -215,7 +218,7 @@ func rank(futures []*future, deaf bool) (winner int, canceled error) {
 func overdueBefore(futures []*future, winner int) int {
 	var at time.Time
 	switch f := futures[winner]; {
-	case f.message != nil && f.err == nil && !f.seen:
+	case f.hasUntakenMessage():
 		at = f.arrival.ArrivedAt()
 	case !f.due.IsZero():
 		at = f.due
@@ -232,3 +235,16 @@ func overdueBefore(futures []*future, winner int) int {
 	}
 	return winner
 }
+
+// expiredBefore reports whether a future has a message that arrived after the deadline of an overdue scope.
+func (s *scope) expiredBefore(f *future) bool {
+	if !f.hasUntakenMessage() {
+		return false
+	}
+	s = s.find(func(s *scope) bool {
+		return s.isExempt() || s.expired != nil && s.expired.Before(f.arrival.ArrivedAt())
+	})
+	return s != nil && !s.isExempt()
+}
+
+func (f *future) hasUntakenMessage() bool { return f.message != nil && f.err == nil && !f.seen }

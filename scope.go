@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -46,10 +47,14 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 	}
 	defer stop()
 	return o.Scope(func(inner *Orchestration) error {
-		timer = o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
+		var overdue time.Duration
+		timer, overdue = o.h.CreateTimerAfter(o.timerName, d, func(*engine.Promise) {
 			inner.scope.opener.hearsOfTimer(o.fireTimer(inner.scope.opener))
 			o.cancelScope(inner.scope, &CanceledError{Reason: fmt.Sprintf("not done within %v", d), cause: o.timeout()})
 		})
+		if overdue > 0 {
+			inner.scope.expired = new(timer.FireAt.Add(-overdue))
+		}
 		if !o.edition2() { // these histories cancel the timer before the work
 			defer stop()
 		}
@@ -62,7 +67,12 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 func (o *Orchestration) Shielded(fn func(o *Orchestration) error) error {
 	s := newScope(o.here().scope, o.branch())
 	s.shielded = true
-	return o.runBlock(s, func() error { return fn(o.in(s)) })
+	cleansUp := o.edition2() && s.inCanceled()
+	err := o.runBlock(s, func() error { return fn(o.in(s)) })
+	if cleansUp && err != nil && !errors.Is(searchable(err), ErrCanceled) { // such as a timeout, which no single call has
+		o.cleanupErrors = append(o.cleanupErrors, err)
+	}
+	return err
 }
 
 // shielded reports whether o is in a scope of [Orchestration.Shielded].

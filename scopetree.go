@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 // scope is a part of an orchestration that is canceled together. It is a block, for which the code has an
@@ -27,6 +28,8 @@ type scope struct {
 	err       *CanceledError
 	// cause is why this very scope was canceled. The code learns it when the scope returns.
 	cause error
+	// expired is the deadline of a scope that began after it.
+	expired *time.Time
 
 	// pending has the futures that are not done, and those of events and updates that the
 	// orchestrator has not looked at. inner has the scopes inside this one.

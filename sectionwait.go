@@ -1,43 +1,65 @@
 package reprise
 
 import (
+	"cmp"
+	"fmt"
+	"time"
+
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 )
 
-// A critical section forbids some steps to all coroutines. Code cannot choose when its cleanup runs, so from edition 2 on,
-// a cleanup waits for the section of another coroutine.
+// A critical section forbids some steps to all coroutines. Code cannot choose when its cleanup runs. So from edition 2 on,
+// such a step waits for the section of another coroutine if either of the two is shielded, as undos are.
 
-// isCleanup reports whether the running code undoes a step, or is shielded after a cancellation.
-func (o *Orchestration) isCleanup() bool {
-	return o.branch().cleansUp > 0 || o.shielded() && o.scope.inCanceled()
-}
-
-// awaitOtherSection is called before a step that the present section would refuse. The wait has a limit, because that
-// section may wait for the cleanup.
-func (o *Orchestration) awaitOtherSection() {
+// waitsForSection reports whether the running code waits for the present section, instead of being refused.
+func (o *Orchestration) waitsForSection() bool {
 	s := o.section
-	if s == nil || !o.edition2() || !o.h.MayWait() {
-		return
+	if s == nil || !o.edition2() || s.scope != nil && o.branch().scope.isIn(s.scope) {
+		return false
 	}
-	if o = o.here(); !o.isCleanup() || s.scope != nil && o.branch().scope.isIn(s.scope) {
-		return
-	}
-	o.sectionWaits++
-	defer func() { o.sectionWaits-- }()
-	defer o.branch().queue()()
-	inTime := true
-	limit := o.h.CreateNamedTimer(history.SectionWaitTimer, o.h.Now().Add(FinishLimit), func(*engine.Promise) { inTime = false })
-	o.wait(func() bool { return o.section == nil || !inTime || o.scope.err != nil })
-	o.h.Cancel(limit, "")
+	return o.shielded() || s.o.shielded()
 }
 
-// awaitTurnForSection lets the cleanups that wait go first, or a loop of sections would keep them out. If one of
-// them enters a section, it waits for that, too.
-func (o *Orchestration) awaitTurnForSection() {
-	if o.section == nil && o.sectionWaits > 0 && o.h.MayWait() {
-		defer o.branch().queue()()
-		o.wait(func() bool { return o.sectionWaits == 0 && o.section == nil })
+// awaitOtherSection is called before a step that the present section would refuse.
+func (o *Orchestration) awaitOtherSection() {
+	if o.waitsForSection() && o.h.MayWait() {
+		o.here().awaitNoSection(FinishLimit)
 	}
-	o.awaitOtherSection()
+}
+
+// awaitTurnForSection is called before a section asks for its locks. Its wait counts towards [EnterWithin].
+func (o *Orchestration) awaitTurnForSection(options *sectionOptions) error {
+	if !o.waitsForSection() && (o.section != nil || !o.letsCleanupsGoFirst()) || !o.h.MayWait() {
+		return nil
+	}
+	began := o.h.Now()
+	switch inTime := o.awaitNoSection(cmp.Or(options.within, FinishLimit)); {
+	case o.scope.err != nil:
+		return o.refuse(o.scope.err, startsStep)
+	case options.within == 0:
+	case inTime:
+		options.within = max(options.within-o.h.Now().Sub(began), time.Nanosecond)
+	default:
+		return fmt.Errorf("another coroutine has not left its critical section within %v: %w", options.within, ErrTimeout)
+	}
+	return nil
+}
+
+// letsCleanupsGoFirst keeps a loop of sections from shutting out the shielded code that waits.
+func (o *Orchestration) letsCleanupsGoFirst() bool { return o.sectionWaits > 0 && !o.shielded() }
+
+// awaitNoSection has a limit, because the section may wait for this very code.
+func (o *Orchestration) awaitNoSection(limit time.Duration) (inTime bool) {
+	if o.shielded() {
+		o.sectionWaits++
+		defer func() { o.sectionWaits-- }()
+	}
+	defer o.branch().queue()()
+	defer o.h.SetStopAside()()
+	inTime = true
+	timer := o.h.CreateNamedTimer(history.SectionWaitTimer, o.h.Now().Add(limit), func(*engine.Promise) { inTime = false })
+	o.wait(func() bool { return o.section == nil && !o.letsCleanupsGoFirst() || !inTime || o.scope.err != nil })
+	o.h.Cancel(timer, "")
+	return inTime
 }

@@ -67,6 +67,13 @@ func (h *Handle) Recall(decision history.Body, in *FirstInput) {
 	}
 }
 
+// SetStopAside keeps the function of [Handle.StopAtNewStep] from other coroutines while the code waits before its step.
+func (h *Handle) SetStopAside() (restore func()) {
+	stop := h.x.recall.stop
+	h.x.recall.stop = nil
+	return func() { h.x.recall.stop = stop }
+}
+
 // StopAtNewStep calls stop, which must not return, if the next step is beyond the history. nil takes that back.
 func (h *Handle) StopAtNewStep(stop func()) { h.x.recall.stop = stop }
 

@@ -84,7 +84,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	task.Announced = false
 	ends := h.localEnds(task, &run)
 	if !ends && task.ListIfRunning { // the leader has no row for it
-		release := h.KeepInDoubt(task.ID, "activity "+strconv.Quote(task.Name))
+		release := h.KeepForForcedEnd(history.StepToCheck{Step: "activity " + strconv.Quote(task.Name), TaskID: task.ID, Cause: history.OutcomeUnknown})
 		defer release()
 	}
 	for ; !ends; ends = h.localEnds(task, &run) {

@@ -73,11 +73,6 @@ func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {
 	return h.x.inForce.add(named)
 }
 
-// KeepInDoubt is like [Handle.KeepInForce] for a step whose outcome is unknown so far.
-func (h *Handle) KeepInDoubt(id int32, what string) (release func()) {
-	return h.x.inForce.add(history.StepToCheck{Step: what, TaskID: id, Cause: history.OutcomeUnknown})
-}
-
 // KeepForForcedEnd is like [Handle.KeepInForce] for any other work.
 func (h *Handle) KeepForForcedEnd(step history.StepToCheck) (release func()) {
 	return h.x.inForce.add(step)

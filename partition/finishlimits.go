@@ -21,7 +21,7 @@ const longestFinishLimit = 11 * time.Minute
 var limitedWork = map[string]string{
 	history.FinishLimitTimer:  "the work that is left at the end of a block",
 	history.SectionGraceTimer: "a critical section in its grace",
-	history.SectionWaitTimer:  "a cleanup behind the critical section of another coroutine",
+	history.SectionWaitTimer:  "the wait of a step for the critical section of another coroutine",
 	history.CleanupLimitTimer: "the cleanup after its cancellation",
 }
 

@@ -36,7 +36,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 }
 
 // deliverOrKeep delivers an event that has come with a start. A failed run keeps it as untaken, for its rewind. After
-// another end, as by a refusal of its queue, it is dropped like any event; before edition 2 it is untaken then, too.
+// another end, it is dropped like any event; before edition 2 it is untaken then, too.
 func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
 	if status := in.record.Status; !status.Ended() || status != history.Failed && keepsDropped(in, sent) {
 		return dl.deliverOrDrop(in, sent, m)

@@ -50,3 +50,11 @@ func TestRewindForgetsNoCleanup(t *testing.T) {
 		})
 	}
 }
+
+func TestCleanupMayGiveUpACall(t *testing.T) {
+	simulated(t, story{code: func(o *orch) error {
+		return errors.Join(o.Sleep(time.Hour), o.Shielded(func(o *orch) error {
+			return errorOf(reprise.Race(o, o.Timer(time.Second), Unbound.Start(o, "mail")))
+		}))
+	}, meanwhile: cancels, end: "Canceled 2s canceled"}.run)
+}

@@ -44,6 +44,20 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 		"signal":  undone(func(o *orch) error { return deposit.Signal(o, purse, 1) }),
 		"child":   undone(func(o *orch) error { return errorOf(Story.Call(o, 1)) }),
 		"section": undone(func(o *orch) error { return holdPurse(o, 0) }),
+		"in a coroutine": undone(func(o *orch) (err error) {
+			var all reprise.WaitGroup
+			all.Go(o, func(o *orch) { err = call(o) })
+			waited := all.Wait(o)
+			return errors.Join(waited, err)
+		}),
+		"with limits": {code: beside(5*time.Second, func(o *orch) error {
+			entered := reprise.Critical(o, reprise.Lock(purse), func(*reprise.Section) error { return nil }, reprise.EnterWithin(time.Second))
+			return say(o, kinds(entered), " ", errors.Is(o.Within(time.Second, func(o *orch) error { return holdPurse(o, 0) }), reprise.ErrTimeout))
+		}), end: "Failed 5s declined", effects: "timeout true undone"},
+		"and the reverse": {code: func(o *orch) error {
+			o.Go(func(o *orch) { _ = o.Shielded(func(o *orch) error { return holdPurse(o, 5*time.Second) }) })
+			return errors.Join(o.Sleep(time.Second), holdPurse(o, time.Second))
+		}, end: "Completed 6s"},
 		"endless": {
 			code: beside(day, call), end: "Failed 10m31s outcome_unknown+declined",
 			toCheck: "the sale was not undone the critical section over @purse@ann was canceled before it had finished",

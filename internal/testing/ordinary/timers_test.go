@@ -1,6 +1,7 @@
 package ordinary
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -106,4 +107,24 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 			end: "Completed 10s", effects: "ask",
 		},
 	})
+}
+
+func TestPassedDeadlineAdmitsOnlyEarlierMessages(t *testing.T) {
+	stories := map[string]story{}
+	for name, wait := range map[string]func(*orch, time.Duration) error{
+		"WithTimeout": func(o *orch, d time.Duration) error { return errorOf(reprise.WithTimeout(o, d, Approved.Receive(o))) },
+		"Within": func(o *orch, d time.Duration) error {
+			return o.Within(d, func(o *orch) error { return errorOf(Approved.Await(o)) })
+		},
+	} {
+		for limit, effects := range map[time.Duration]string{time.Second / 2: "a timeout, left true", 2 * time.Second: "a , left false"} {
+			stories[name+" "+limit.String()] = story{code: func(o *orch) error {
+				deadline := o.Now().Add(limit)
+				waited := errors.Join(steps(o, "a"), wait(o, deadline.Sub(o.Now())))
+				_, left, err := Approved.TryReceive(o)
+				return errors.Join(err, say(o, kinds(waited), ", left ", left))
+			}, meanwhile: approves, end: "Completed 10s", effects: effects}
+		}
+	}
+	tell(t, stories)
 }
