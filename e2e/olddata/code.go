@@ -65,6 +65,7 @@ func (s *Shop) Registry() *reprise.Registry {
 	})
 	s.bindFlow(r)
 	s.bindEffects(r)
+	s.bindEditions(r)
 	return r
 }
 

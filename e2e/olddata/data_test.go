@@ -152,6 +152,9 @@ func (c *oldCluster) checkUnchanged() {
 		if c.level >= layout.EffectsLevel {
 			c.checkEffects(batch)
 		}
+		if c.level >= history.EditionLevel {
+			c.checkEditions(batch)
+		}
 		if c.level < layout.ManagementLevel {
 			continue
 		}
@@ -230,6 +233,9 @@ func (c *oldCluster) finishBatch(batch string) {
 		waiting = append(waiting, "redone", "undone", "basket", "versioned", "large")
 		c.finishEffects(batch)
 	}
+	if c.level >= history.EditionLevel {
+		c.finishEditions(batch)
+	}
 	for _, name := range waiting {
 		check(c.t, client.Raise(ctx, c.Client, id(batch, name), Approval, "approval:new"))
 		c.output(id(batch, name))
@@ -256,6 +262,9 @@ func (c *oldCluster) checkResults() {
 			if got := c.output(id(batch, want.name)); got != want.output {
 				c.t.Errorf("%s returned %q; want %q", id(batch, want.name), got, want.output)
 			}
+		}
+		if c.level >= history.EditionLevel {
+			c.checkStories(batch)
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")
 		c.checkAccount(batch, "1110", "", 0)
@@ -320,6 +329,9 @@ func (c *oldCluster) checkRetention() {
 		_, err := c.Status(c.ctx(), id(batch, "completed"))
 		if purged := errors.Is(err, client.ErrNotFound); purged != (c.level >= layout.ManagementLevel) || !purged && err != nil {
 			c.t.Errorf("read %s after eight days: %v", id(batch, "completed"), err)
+		}
+		if c.level >= history.EditionLevel {
+			c.checkKeptRuns(batch)
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")
 	}

@@ -65,7 +65,7 @@ func (f *filler) startNodes() {
 	}
 	for i, name := range olddata.Nodes {
 		f.nodes = append(f.nodes, get(embedded.Start(f.ctx, cluster.Config{
-			Name: name, DataDir: name, BootstrapExpect: len(olddata.Nodes), Partitions: partitions,
+			Name: name, DataDir: name, Program: f.shop.Name, BootstrapExpect: len(olddata.Nodes), Partitions: partitions,
 			APIAddr: get(freeaddr.Loopback()), PeerAddr: get(freeaddr.Loopback()), GossipAddr: gossip[i], Join: gossip,
 			Logger:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 			TuneLeader: f.jobs.tune,
@@ -86,6 +86,7 @@ func (f *filler) addBatch(batch string) {
 	f.addScheduleAndWorker(batch)
 	f.addFlow(batch)
 	f.addEffects(batch)
+	f.addEditions(batch)
 }
 
 // forceSnapshots writes so much to each partition that its replicas flush their state and cut their logs.
