@@ -95,6 +95,28 @@ var newForms = []struct {
 		}
 		return err
 	}},
+	{"moving the runs of a release", 7, func(ctx context.Context, api *client.Client) error { return api.MoveRuns(ctx, "moved") }},
+	{"the end of a withdrawal", 7, func(ctx context.Context, api *client.Client) error { return api.ReadmitRelease(ctx, "moved") }},
+	{"the edition of a task hub", 7, func(ctx context.Context, api *client.Client) error {
+		return api.SetTaskHub(ctx, "edition", &history.HubSettings{Edition: 2})
+	}},
+	{"a guarded rewind", 7, func(ctx context.Context, api *client.Client) error {
+		if err := api.RewindWith(ctx, "missing", client.RewindOptions{Guard: &history.Guard{}}); !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		return nil
+	}},
+	{"a list of dropped events", 7, onFirstNode(func(ctx context.Context, api *client.Client) error {
+		_, _, err := api.DroppedEventsPage(ctx, "", "")
+		return err
+	})},
+	{"dismissing steps to check", 7, onFirstNode(func(ctx context.Context, api *client.Client) error {
+		if err := api.DismissChecks(ctx, "missing", time.Now()); !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		return nil
+	})},
+	{"replacing replicas", 7, onFirstNode(useReplace)},
 	{"a start with an event", 6, func(ctx context.Context, api *client.Client) error {
 		id, _, err := api.StartAndRaise(ctx, "nobody-binds-this", nil, "event", nil)
 		if err != nil {
@@ -202,6 +224,30 @@ var newForms = []struct {
 			}
 		}
 	}},
+}
+
+// onFirstNode sends the calls of use only to the node that is upgraded first. An older one would ignore new fields.
+func onFirstNode(use func(context.Context, *client.Client) error) func(context.Context, *client.Client) error {
+	return func(ctx context.Context, api *client.Client) error {
+		d, err := api.Cluster(ctx)
+		if err != nil {
+			return err
+		}
+		first, err := client.Dial([]string{d.Nodes[0].APIAddress}, client.WithGivenAddressesOnly())
+		if err != nil {
+			return err
+		}
+		return errors.Join(use(ctx, first.InTaskHub(api.TaskHubName())), first.Close())
+	}
+}
+
+// useReplace asks only where it expects a refusal, because an accepted order ends the node.
+func useReplace(ctx context.Context, api *client.Client) error {
+	d, err := api.Cluster(ctx)
+	if err != nil || d.FormatLevel >= history.EditionLevel {
+		return err
+	}
+	return api.ReplaceReplicas(ctx, d.Nodes[0].Name)
 }
 
 // useUntakenEvent raises an event that stays in its execution. No level refuses it; from level 5 on, the record has its size.
