@@ -88,9 +88,8 @@ func inOrder[A any](r *rollout.Route, run func(releases) (A, error)) (answer A, 
 	}
 	if len(r.Last) > 0 && doesNotFit(err) {
 		then(r.Last)
-	}
-	if r.Writer != 0 && !slices.Contains(r.First, r.Writer) && reason.Of(err).Code == reason.UnknownField {
-		then(releases{r.Writer})
+	} else if len(r.Rescue) > 0 && (unfit(err) || reason.Of(err).Code == reason.UnknownField) {
+		then(r.Rescue)
 	}
 	return answer, err
 }

@@ -51,14 +51,16 @@ func InputOf(types map[string]string, work history.Work) string {
 	return types[work.Name]
 }
 
-// keeps reports whether a release gets all of an input whose type is described as by [InputOf].
-func (h Host) keeps(work history.Work, sent string) bool {
+// fit says how a release reads an input whose type is described as by [InputOf].
+func (h Host) fit(work history.Work, sent string) fields.Fit {
 	if own := InputOf(h.Inputs, work); own != sent {
 		fit, _ := fields.Read(own).Takes(fields.Read(sent))
-		return fit == fields.Keeps
+		return fit
 	}
-	return true
+	return fields.Keeps
 }
+
+func (h Host) keeps(work history.Work, sent string) bool { return h.fit(work, sent) == fields.Keeps }
 
 // Run is an orchestration or an entity that needs code. Of an entity, only the work counts.
 type Run struct {
@@ -72,8 +74,8 @@ type Run struct {
 type Route struct {
 	// Second is asked if First has no room, or cannot go on. Last is asked only if no code before it fits the step.
 	First, Second, Last []uint64
-	// Writer has written the input of a run that has continued as new. It is asked if the others would drop a field.
-	Writer uint64
+	// Rescue is asked in the place of Last if the others would drop a field, or do not fit the history.
+	Rescue []uint64
 	// Wait says why none may run it now. [IndexConfig].Freed is called when that may have changed.
 	Wait error
 }
@@ -219,8 +221,16 @@ func (x *Index) routeWithCanary(r Run, c history.Canary) *Route {
 	isEntity := r.Work.Kind == history.EntityWork
 	isNew := !isEntity && (r.Created.IsZero() || !r.Created.Before(c.Since))
 	hasNoRelease := !r.Begun && r.Caller == 0 // as a start that has waited since before the canary
+	var rescuers []Host
+	if x.mayRescue(r, c) {
+		rescuers = canaries
+	}
 	if !isEntity && (c.Percent == 0 || !isNew && !hasNoRelease) {
 		canaries = nil
+	}
+	if len(rescuers) > 0 && r.Continued != 0 { // code that cannot decode the input would fail the run
+		sent, _, _ := x.binding(r.Work, r.Continued, present)
+		others, _ = split(others, func(h Host) bool { return h.fit(r.Work, sent) != fields.Refuses })
 	}
 
 	home := r.Caller
@@ -248,7 +258,7 @@ func (x *Index) routeWithCanary(r Run, c history.Canary) *Route {
 	case len(canaries) > 0 && isNew && !r.Begun && (home == 0 || known) && draws(c, r.Instance):
 		return &Route{First: ids(canaries), Last: ids(others)}
 	case len(others) > 0:
-		return &Route{First: ids(others), Last: ids(canaries), Writer: r.Continued}
+		return &Route{First: ids(others), Last: ids(canaries), Rescue: ids(rescuers)}
 	case !slices.ContainsFunc(present, isCanary):
 		return &Route{}
 	}
@@ -258,10 +268,26 @@ func (x *Index) routeWithCanary(r Run, c history.Canary) *Route {
 	if wait := x.await(othersAway, awayWithCanary); wait != nil {
 		return wait
 	}
+	if len(rescuers) > 0 {
+		return &Route{First: ids(rescuers)}
+	}
 	if len(canaries) == 0 {
 		return waitBecause(reason.OnlyCanary.With(c.Release))
 	}
 	return &Route{First: ids(canaries)}
+}
+
+// mayRescue reports whether the canary gets a run that fits no other release, whatever its age and its ID. That is so
+// if the canary itself has written the run's data. With a share, it also stands in for a withdrawn release.
+func (x *Index) mayRescue(r Run, c history.Canary) bool {
+	hub, writer := r.Work.Hub, cmp.Or(r.Continued, r.Last, r.Caller)
+	program, _ := x.programOf(hub, writer)
+	if program = cmp.Or(program, r.Home); program == "" && writer != 0 && x.cfg.WithdrawnAs != nil {
+		program = x.cfg.WithdrawnAs(hub, writer)
+	}
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return program == c.Release || c.Percent > 0 && slices.Contains(x.withdrawn[hub], program)
 }
 
 // await returns a route that waits until some releases are gone. Without releases, it waits for those that a node may
