@@ -20,7 +20,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 		if all := a.onWorker(last.Cause, facts); all != nil {
 			return a.orMisspelt(last.Cause, facts, all)
 		}
-		all := append(onDeadlock(hub, t), a.orMisspelt(last.Cause, facts, a.on(last.Cause))...)
+		all := slices.Concat(onDeadlock(hub, t), a.onExcluded(last.Cause, facts), a.orMisspelt(last.Cause, facts, a.on(last.Cause)))
 		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause) == reason.UnknownField { // so nothing runs twice
 			all = slices.Insert(all, 0, Advice{"If a client has misspelt the field, start it again with the right input", a.startAgain(history.Pending)})
 		}

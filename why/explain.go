@@ -61,6 +61,9 @@ type Facts struct {
 	// Release ran its orchestrator last, and OtherReleases did other work for it.
 	Release       string
 	OtherReleases []string
+	// Canary is that of its task hub, and GoWorkers are the connected Go workers that bind its orchestrator.
+	Canary    history.Canary
+	GoWorkers []history.Worker
 	// Sections are the decisions that began the critical sections which the orchestration has not left.
 	Sections []int32
 	// OnWorker is set if the orchestration runs or ran on workers.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 )
 
@@ -97,4 +98,46 @@ func TestAStoppedCanaryContinuesWhatOthersCannot(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWhyNamesWhatKeepsARunFromARelease(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.release("v1", "n1", nil)
+		s.canary("v2", 100, false)
+		s.release("v2", "n2", func(history.InstanceID) error { panic("broken") })
+		settleWork()
+		sale := s.sales("sale", "quick", 1)[0]
+		settleWork()
+		s.whySays(sale, "Release v1 is connected, but the canary v2", "reprise canary v2 0")
+		s.canary("v2", 0, false)
+		s.wantOutcome("v1 v1", sale)
+	})
+	withShop(t, func(t *testing.T, s *shop) {
+		lending(s, "v1", plainLoan{1})
+		s.canary("v2", 100, false)
+		booking(s, "v2", "book", 0, nil)
+		settleWork()
+		loan := s.launch(s.liveNode(), startOf("loan", "loan", plainLoan{1}))
+		settleWork()
+		s.moveRuns("v2")
+		s.pay(loan)
+		settleWork()
+		s.whySays(loan, "Release v2 is connected, but withdrawn", "reprise withdraw v2 --undo")
+		s.withdraw("v2", true)
+		s.wantOutcome("v2", loan)
+	})
+	withShop(t, func(t *testing.T, s *shop) {
+		lending(s, "v1", plainLoan{1})
+		s.canary("v2", 0.0001, false)
+		lending(s, "v2", interestLoan{1, 2})
+		settleWork()
+		loan := s.launch(s.liveNode(), startOf("loan", "loan", interestLoan{1, 2}))
+		s.pay(loan)
+		settleWork()
+		s.whySays(loan, "Release v2 is connected, but as the canary", "reprise canary --end")
+		if err := s.liveNode().SetCanary(s.within(time.Minute), "default", history.Canary{}); err != nil {
+			t.Fatal(err)
+		}
+		s.wantOutcome("v2", loan)
+	})
 }

@@ -24,3 +24,12 @@ func TestCommandsNameTheReleaseAndTheHub(t *testing.T) {
 		}
 	}
 }
+
+func TestAGraceIsNoTimeLimitOfAnUpdate(t *testing.T) {
+	for state, want := range map[history.CauseState]int{"": 2, history.StepRunsOn: 1} {
+		f := Facts{Causes: []history.Cause{{Kind: history.WaitsForTimer, State: state}, {Kind: history.WaitsForUpdate, Target: "sign"}}}
+		if all := advise("shop", trail{links: []Link{{Instance: "x", Cause: f.Causes[0]}}}, f); len(all) != want {
+			t.Errorf("the advice for a timer in state %q: %v", state, all)
+		}
+	}
+}
