@@ -101,7 +101,9 @@ func TestGoWorkersAreShown(t *testing.T) {
 	hasWords(t, output("withdraw 1.8"), "The release 1.8 is withdrawn", `no worker of release "1.8" is connected`)
 	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"withdraw"}, "release": {"1.9\u00a0"}})
 	exits(t, cli.ExitUsage, "withdraw 1.8 --move --undo --address "+address)
-	hasWords(t, output("withdraw 1.8 --move"), "other releases take its runs")
+	if got := output("withdraw 1.8 --move"); !strings.Contains(got, "other releases take its runs") || strings.Contains(got, "no worker") {
+		t.Errorf("the move from a withdrawn release: %s", got)
+	}
 	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"move-runs"}, "release": {"1.9"}})
 	hasWords(t, output("releases"), "1.8 0 0 - yes: it is withdrawn", "1.9 0 0 - yes: it is withdrawn")
 	visitConsole(t, c, http.StatusSeeOther, "act", url.Values{"action": {"readmit"}, "release": {"1.8"}})

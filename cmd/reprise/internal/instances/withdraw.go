@@ -3,6 +3,7 @@ package instances
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -53,12 +54,13 @@ Runs of editions 0 and 1 do not wait, but move at once.`,
 		} else if move {
 			change, state = c.MoveRuns, "is withdrawn, and other releases take its runs"
 		}
+		known := (move || undo) && isWithdrawn(ctx, c, release) // then its workers are usually stopped
 		if err := change(ctx, release); err != nil {
 			return err
 		}
 		if workers, err := c.Workers(ctx); err != nil {
 			p.Note("could not check the name of the release: %v", err)
-		} else if !slices.ContainsFunc(workers, func(w history.Worker) bool { return w.Go != nil && w.Go.ShortProgram() == release }) {
+		} else if !known && !slices.ContainsFunc(workers, func(w history.Worker) bool { return w.Go != nil && w.Go.ShortProgram() == release }) {
 			p.Note(`no worker of release %q is connected; "reprise releases" shows the names`, release)
 		}
 		if t.Output == "json" {
@@ -67,4 +69,12 @@ Runs of editions 0 and 1 do not wait, but move at once.`,
 		return cli.Printf(p.Stdout, "The release %s %s.\n", release, state)
 	})
 	return cmd
+}
+
+// isWithdrawn is false if the cluster does not answer soon: a partition without a leader must not hold up the command.
+func isWithdrawn(ctx context.Context, c *client.Client, release string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	r, err := c.Releases(ctx)
+	return err == nil && slices.ContainsFunc(r.All, func(u history.ReleaseUse) bool { return u.Release == release && u.Withdrawn })
 }
