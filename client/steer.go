@@ -55,7 +55,8 @@ func AsNew(id history.InstanceID) RestartOption {
 // continued as new, the input is that of its last execution.
 //
 // The new instance replaces the old one, whose result is deleted. So is its history, unless it has
-// steps to check. [AsNew] keeps the old one.
+// steps to check. [AsNew] keeps the old one. The new instance gets none of its messages: send them again,
+// with new message IDs.
 // The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
 func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...RestartOption) (history.InstanceID, error) {

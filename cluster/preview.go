@@ -101,6 +101,9 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 		} else if again.Refusal != "" {
 			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil
 		}
+		ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+		defer cancel()
+		return n.trees.PreviewRestart(ctx, f.Instance, c.NewIDs), nil
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
 	}

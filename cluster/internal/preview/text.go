@@ -8,10 +8,11 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/internal/stepnames"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Of returns the preview of a change for which the forecast has all facts. [Purge] and [Rewind] need more.
+// Of returns the preview of a change for which the forecast has all facts. [Purge], [Restart] and [Rewind] need more.
 func Of(c history.Change, f leader.Forecast) history.Preview {
 	var s consequences
 	switch c.Action {
@@ -25,8 +26,6 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 		s.ofSuspend(f.Instance)
 	case history.Resume:
 		s.ofResume(f.Instance)
-	case history.Restart:
-		s.ofRestart(f.Instance, c.NewIDs)
 	case history.LetFail:
 		s.ofLetFail(f.Instance)
 	case history.RetryNow:
@@ -194,23 +193,40 @@ func (s *consequences) ofResume(in leader.Instance) {
 	}
 }
 
-func (s *consequences) ofRestart(in leader.Instance, newID bool) {
+// RestartFacts are what the preview of a restart has found in the histories of a tree.
+type RestartFacts struct {
+	NewID      bool
+	AtMostOnce stepnames.List // activities with that option that have or may have acted
+	Incomplete bool           // not all histories were read
+}
+
+// Restart returns the preview of a restart.
+func Restart(in leader.Instance, f RestartFacts) history.Preview {
+	var s consequences
 	s.add("%q starts from the beginning, with the same input. If it has continued as new, that applies only to its last execution.", in.Name)
 	s.add("All activities run again, also those that succeeded. They get new idempotency keys. AtMostOnce does not prevent that.")
+	if len(f.AtMostOnce) > 0 {
+		s.add("These activities are to run at most once, and have had or may have had their effect: %s.", f.AtMostOnce)
+	}
+	if f.Incomplete {
+		s.add("The preview could not read all histories of this run and its sub-orchestrations, so it may miss activities with AtMostOnce.")
+	}
 	switch {
-	case !newID && in.KeptForCheck:
+	case !f.NewID && in.KeptForCheck:
 		s.add("The new instance replaces this one, and inherits its steps to check with their histories. The result is deleted.")
-	case !newID:
+	case !f.NewID:
 		s.add("The new instance replaces this one, whose result and history are deleted.")
 	case in.Status.Ended():
 		s.add("The new instance gets another ID. This one stays as it is.")
 	default:
 		s.add("The new instance gets another ID. This one has not ended, so both do the same work.")
 	}
-	if !newID {
+	if !f.NewID {
 		s.ofUntaken(in.Untaken)
+		s.add("Send the events and updates that it needs again, with new message IDs. A message with its old ID gets the old answer, and is not delivered.")
 	}
 	s.ifChild(in, "Its parent %q does not get the new result.")
+	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
 }
 
 func (s *consequences) ofRetry(f leader.Forecast) {
