@@ -35,6 +35,9 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
 			return n.codecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
+		facts.ToCheckBelow = func() []history.InstanceID {
+			return n.trees.ToCheckBelow(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
+		}
 		facts.Preview = n.rewindPreviews(ctx, ref.Hub)
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)

@@ -399,3 +399,27 @@ func TestTerminationNamesTheStepsThatStay(t *testing.T) {
 		}
 	})
 }
+
+func TestWhyNamesStepsToCheckBelowAnEndedRun(t *testing.T) {
+	r, _ := marina(2, func(o *reprise.Orchestration, depth int) (err error) {
+		if depth < 2 {
+			_, err = boatTrip.Call(o, depth+1, reprise.ChildID(history.InstanceID(fmt.Sprint("leg", depth+1))))
+		} else if depth == 2 {
+			_, err = reprise.Race(o, hailBoat.Start(o, 1), o.Timer(time.Second))
+		}
+		return err
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		c := start(t, r).Client()
+		_, err := client.Run(t.Context(), c, boatTrip, 3, client.WithID("other"))
+		if err := errors.Join(err, sail(t, c, 0)); err != nil {
+			t.Fatal(err)
+		}
+		for id, want := range map[history.InstanceID]bool{"trip": true, "leg1": true, "leg2": false, "other": false} {
+			a, err := c.Why(t.Context(), id)
+			if err != nil || strings.Contains(a.String(), "leg2 has steps to check") != want || strings.Contains(fmt.Sprint(a.Advice), "reprise why leg2") != want {
+				t.Errorf("why %s: %v %v, %v", id, a, a.Advice, err)
+			}
+		}
+	})
+}

@@ -52,6 +52,9 @@ type Facts struct {
 	Causes  []history.Cause
 	Untaken []history.Untaken
 	ToCheck []history.StepToCheck
+	// ToCheckBelow returns sub-orchestrations of any depth that have steps to check. It may ask other nodes, so
+	// [Explain] calls it only for an ended run that it was asked about. It may be nil.
+	ToCheckBelow func() []history.InstanceID
 	// HasDroppedEvents is set if events for its ID have found no open run, and are still kept.
 	HasDroppedEvents bool
 	// KeptForCheck is set if it has ended, and retention leaves it because of its steps to check.
@@ -108,6 +111,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			a := atRest(advisor{hub, id}, first)
 			a.Sentences = slices.Concat(a.Sentences, aboutReleases(id, first), aboutChecks(id, first), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken), aboutReplaced(id, first.Untaken), aboutDropped(hub, id, first))
 			a.Advice = append(a.Advice, advisor{hub, id}.onChecks(first)...)
+			a.noteChecksBelow(hub, first)
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}

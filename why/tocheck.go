@@ -29,3 +29,21 @@ func (a advisor) onChecks(f Facts) (all []Advice) {
 	until := history.LastListed(f.ToCheck).UTC().Format(time.RFC3339Nano)
 	return append(all, Advice{"When you have dealt with these steps, dismiss them", a.command("checked", id, "--until", until)})
 }
+
+// maxChecksBelow is how many sub-orchestrations with steps to check an answer names.
+const maxChecksBelow = 3
+
+// noteChecksBelow leads from an ended run to those sub-orchestrations.
+func (a *Answer) noteChecksBelow(hub history.TaskHub, f Facts) {
+	if f.ToCheckBelow == nil || !f.Status.Ended() {
+		return
+	}
+	below := f.ToCheckBelow()
+	for _, id := range below[:min(len(below), maxChecksBelow)] {
+		a.Sentences = append(a.Sentences, fmt.Sprintf("Its sub-orchestration %s has steps to check.", id))
+		a.Advice = append(a.Advice, Advice{fmt.Sprintf("See the steps to check of %s", id), advisor{hub, id}.about("why")})
+	}
+	if len(below) > maxChecksBelow {
+		a.Advice = append(a.Advice, Advice{"More sub-orchestrations have steps to check. List all such runs", advisor{hub: hub}.command("list", nil, "--waits-for", "check")})
+	}
+}
