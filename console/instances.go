@@ -124,12 +124,13 @@ func (l instances) Actions() (all []history.Action) {
 }
 
 // Brief says in a few words why an instance has its status.
-func (instances) Brief(in client.Instance) string {
+func (l instances) Brief(in client.Instance) string {
+	wait, _ := history.ParseWait(l.Filter.WaitsFor)
 	switch {
+	case len(in.ToCheck) > 0 && (wait.Kind == history.WaitsForCheck || in.Failure == nil && len(in.Causes) == 0):
+		return history.BriefReason("to check: " + history.DescribeSteps(in.ToCheck))
 	case in.Failure != nil:
 		return history.BriefReason(history.JoinLines(in.Failure.Text()))
-	case len(in.Causes) == 0 && len(in.ToCheck) > 0:
-		return history.BriefReason("to check: " + history.DescribeSteps(in.ToCheck))
 	case len(in.Causes) == 0:
 		return ""
 	}

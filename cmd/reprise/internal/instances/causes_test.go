@@ -70,3 +70,13 @@ func TestStatusShowsWhereToFindAStep(t *testing.T) {
 		t.Errorf("the status lacks %q: %v\n%s", want, err, &out)
 	}
 }
+
+func TestListOfRunsToCheckShowsTheirSteps(t *testing.T) {
+	in := client.Instance{Failure: &history.Failure{Message: "no reason"}, ToCheck: []history.StepToCheck{{Step: "charge", Cause: history.NotUndone}}}
+	for wait, want := range map[string]string{"": "no reason", "check": "to check: charge was not undone"} {
+		var out bytes.Buffer
+		if err := printList(&out, []client.Instance{in}, client.Filter{WaitsFor: wait}, false); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("got %q, want %q; %v", &out, want, err)
+		}
+	}
+}

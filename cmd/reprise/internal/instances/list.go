@@ -91,7 +91,7 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 			if len(page.Instances) == 0 && cursor == "" && !watch {
 				noteNothing(ctx, p, c, &t, filter)
 			}
-			if err := printList(out, page.Instances, showTags); err != nil {
+			if err := printList(out, page.Instances, filter, showTags); err != nil {
 				return err
 			}
 			if page.Cursor != "" && !watch {
@@ -155,7 +155,8 @@ func listJSONOf(page client.Page) listJSON {
 	return list
 }
 
-func printList(out io.Writer, all []client.Instance, showTags bool) error {
+func printList(out io.Writer, all []client.Instance, f client.Filter, showTags bool) error {
+	wait, _ := history.ParseWait(f.WaitsFor)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	cli.Printf(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\t")
 	if showTags {
@@ -166,6 +167,9 @@ func printList(out io.Writer, all []client.Instance, showTags bool) error {
 		cli.Printf(w, "%s\t%s\t%v\t%s\t%s\t", in.ID, in.Name, in.Status, cli.ShownTime(in.Created), cli.ShownTime(in.Updated))
 		if showTags {
 			cli.Printf(w, "%s\t", tagsText(in.Tags))
+		}
+		if wait.Kind == history.WaitsForCheck { // show why it was selected
+			in = client.Instance{ToCheck: in.ToCheck}
 		}
 		cli.Printf(w, "%s\n", briefCause(in))
 	}

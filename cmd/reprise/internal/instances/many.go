@@ -190,7 +190,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if total == 0 {
 		noteNothing(ctx, p, c, t, f)
 	}
-	if err := printList(p.Stdout, page.Instances, len(f.Where) > 0); err != nil {
+	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
 	p.Note("would %s %d orchestrations; nothing was changed", action, total)
