@@ -184,7 +184,8 @@ func TestAwaitEnd(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		in, err := h.Status(t.Context())
-		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.StepRunsOn || in.Causes[0].Name != "charge" {
+		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.StepRunsOn || in.Causes[0].Name != "charge" ||
+			!strings.Contains(in.Waiting[0], "loss of its worker") {
 			t.Errorf("it waits for %v; %v", in.Causes, err)
 		}
 		crashed := time.Now()
