@@ -112,3 +112,27 @@ func TestSDKOutcomeOfACanceledChild(t *testing.T) {
 		})
 	}
 }
+
+func TestSDKCompletesDespiteACancellation(t *testing.T) {
+	for _, when := range []string{"in the only turn", "in the last turn", "before the last turn"} {
+		t.Run(when, func(t *testing.T) {
+			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
+				it := p.next()
+				if when == "in the last turn" {
+					p.decideIn2(it, timerAction(0, timestamppb.Now()))
+					it = p.next()
+				}
+				p.cancelRun(ref)
+				if when == "before the last turn" {
+					p.decideIn2(it)
+					it = p.turnWith(toldOfCancel)
+				}
+				p.decideIn2(it, endAction(history.Completed, "1"))
+				if in := w.endsAs(ref, history.Completed, "1"); in.CancelReason != "no" {
+					t.Errorf("the status has the reason %q", in.CancelReason)
+				}
+				w.tells(0, ref, "It was canceled, but")
+			})
+		})
+	}
+}
