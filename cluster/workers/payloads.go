@@ -33,22 +33,24 @@ func callInput(m *wrapperspb.BytesValue) history.Payload {
 
 // trimPayload removes the payload of an event if it is empty (see [unlessEmpty]), or if a replay does not need it:
 // the code computes its inputs and tags again, and SDKs compare only IDs and names. recalled is set for the step of a
-// saga, whose undo needs the recorded input.
+// saga, whose undo needs the recorded input. If such a step had none, an empty one tells it from one that was removed.
 func trimPayload(m *durabletask.HistoryEvent, recalled bool) {
 	dropIfEmpty := func(payload **wrapperspb.BytesValue) {
 		if len((*payload).GetValue()) == 0 {
 			*payload = nil
 		}
 	}
+	ifRecalled := func(input *wrapperspb.BytesValue) *wrapperspb.BytesValue {
+		if !recalled {
+			return nil
+		}
+		return wrapperspb.Bytes(input.GetValue())
+	}
 	switch t := m.GetEventType().(type) {
 	case *durabletask.HistoryEvent_TaskScheduled:
-		if t.TaskScheduled.Tags = nil; !recalled {
-			t.TaskScheduled.Input = nil
-		}
+		t.TaskScheduled.Input, t.TaskScheduled.Tags = ifRecalled(t.TaskScheduled.Input), nil
 	case *durabletask.HistoryEvent_SubOrchestrationInstanceCreated:
-		if t.SubOrchestrationInstanceCreated.Tags = nil; !recalled {
-			t.SubOrchestrationInstanceCreated.Input = nil
-		}
+		t.SubOrchestrationInstanceCreated.Input, t.SubOrchestrationInstanceCreated.Tags = ifRecalled(t.SubOrchestrationInstanceCreated.Input), nil
 	case *durabletask.HistoryEvent_EntityOperationCalled:
 		t.EntityOperationCalled.Input = nil
 	case *durabletask.HistoryEvent_EntityOperationSignaled:

@@ -41,14 +41,14 @@ export class Client extends TaskHubGrpcClient {
   }
 
   /** Starts a run. If an open or ended run has the ID, it throws a RequestError with the reason "exists", unless it may join. */
-  async start<In, Out>(orchestrator: Orchestrator<In, Out>, id: string, input: NoInfer<In>, options: RunOptions = {}): Promise<Run<Out>> {
-    await this.#runs.start(orchestrator.name, id, input, { ...options, version: options.version ?? this.#defaultVersion });
+  async start<In, Out>(orchestrator: Orchestrator<In, Out> | string, id: string, input: NoInfer<In>, options: RunOptions = {}): Promise<Run<Out>> {
+    await this.#runs.start(nameOf(orchestrator), id, input, { ...options, version: options.version ?? this.#defaultVersion });
     return { id, result: (waiting) => this.result(orchestrator, id, waiting) };
   }
 
   /** Waits for the end of a run, however long that takes, and returns its output. If it has not completed, it throws RunFailed. */
-  async result<In, Out>(orchestrator: Orchestrator<In, Out>, id: string, { signal }: { signal?: AbortSignal } = {}): Promise<Out> {
-    return (await this.#runs.result(orchestrator.name, id, signal)) as Out;
+  async result<In, Out>(orchestrator: Orchestrator<In, Out> | string, id: string, { signal }: { signal?: AbortSignal } = {}): Promise<Out> {
+    return (await this.#runs.result(nameOf(orchestrator), id, signal)) as Out;
   }
 
   /** Sends an event to an instance. If there is none, the same commit starts it. */

@@ -81,7 +81,7 @@ export class Driver {
     return String(++this.#labels);
   }
 
-  /** Returns the JSON with which the step of a saga has run; undefined if the history lacks it. */
+  /** Returns the JSON with which the step of a saga has run: empty for no input, and undefined if the history lacks it. */
   recordedInput(action: number): string | undefined {
     this.#inputs ??= new Map(
       this.#turn.history().flatMap((event) => {
@@ -122,8 +122,8 @@ export class Driver {
     const edition = this.hasEdition ? { "reprise.edition": "2" } : undefined;
     // The literal gives the functions their names. Without these, the SDK cannot report that code does not fit a history.
     Object.assign(o, {
-      callActivity: (name, input, options) => this.#call(options, (tags) => activity(name, input, { ...options, tags: { ...tags, ...edition } })),
-      callSubOrchestrator: (name, input, options) => this.#call(options, (tags) => child(name, input, { ...options, tags })),
+      callActivity: (name, input, options) => this.#call(input, options, (tags) => activity(name, input, { ...options, tags: { ...tags, ...edition } })),
+      callSubOrchestrator: (name, input, options) => this.#call(input, options, (tags) => child(name, input, { ...options, tags })),
       createTimer: (fireAt) => {
         const [task, action] = [timer(fireAt), lastAction(o)];
         if (this.hasEdition) onCancel(o, task, () => o.isReplaying || this.unwanted.set(action, task));
@@ -201,7 +201,7 @@ export class Driver {
   }
 
   /** Begins a call, or throws if it must not begin. */
-  #call<T>(options: TaskOptions | undefined, begin: (tags: Record<string, string>) => Task<T>): Task<T> {
+  #call<T>(input: unknown, options: TaskOptions | undefined, begin: (tags: Record<string, string>) => Task<T>): Task<T> {
     const objection = this.#objection(options);
     if (objection) {
       this.#refuse(objection);
@@ -210,7 +210,7 @@ export class Driver {
     }
     const task = begin({ ...options?.tags, ...this.tags });
     if (options?.retry) keepUnknown(task);
-    for (const scope of this.scopes) scope.calls.set(task, { action: lastAction(this.#o), shielded: this.isShielded });
+    for (const scope of this.scopes) scope.calls.set(task, { action: lastAction(this.#o), input, shielded: this.isShielded });
     return task;
   }
 

@@ -1,13 +1,11 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
-import { Activity } from "./activity.ts";
 import { Driver } from "./driver.ts";
-import { Orchestrator } from "./orchestrator.ts";
 import { CompensationError, needsUndo } from "./outcomes.ts";
 import { Scope } from "./scope.ts";
 import { resultOf, shielded, type Steps, tagged, watched } from "./steps.ts";
-import { lastAction, Until } from "./tasks.ts";
+import { Until } from "./tasks.ts";
 
-/** An Activity or an Orchestrator. */
+/** An Activity or an Orchestrator. A wrapper must pass its input on unchanged, or its undo cannot get the recorded one. */
 export interface Step<In, Out, Options = never> {
   readonly name: string;
   readonly start: (o: OrchestrationContext, input: In, options?: Options) => Task<Out>;
@@ -68,7 +66,7 @@ export class Saga {
   /** Starts a step, and returns a task for resultOf, whenAll and whenAny. */
   start<In, Out, Options>(step: Step<In, Out, Options>, undo: Undo<In, NoInfer<Out>>, input: In, options?: NoInfer<Options>): Task<Out> {
     if (this.#ended) throw new TypeError(`start step "${step.name}": its saga has ended`);
-    const kept = JSON.parse(JSON.stringify({ input })) as { input: In }; // the code may change the input later
+    const kept = JSON.stringify(input); // the code may change the input later
     const label = this.#driver.newLabel();
     this.#label ||= label;
     this.#driver.sagas.set(this.#label, false);
@@ -76,11 +74,11 @@ export class Saga {
     this.#driver.tags = { ...outer, "reprise.step": label, "reprise.saga": this.#label };
     try {
       const task = step.start(this.#o, input, options);
-      const action = lastAction(this.#o);
+      const call = this.#scope.calls.get(task);
+      const isRecorded = call && JSON.stringify(call.input) === kept; // a wrapper may pass on something else
       const undoStep = () => {
-        // Any other Step may pass something else than its input to its call.
-        const recorded = step instanceof Activity || step instanceof Orchestrator ? this.#driver.recordedInput(action) : undefined;
-        const ranWith = recorded ? (JSON.parse(recorded) as In) : kept.input;
+        const json = (isRecorded ? this.#driver.recordedInput(call.action) : undefined) ?? kept;
+        const ranWith = (json ? JSON.parse(json) : undefined) as In;
         return typeof undo === "function" ? undo(task.result, ranWith) : resultOf(undo.start(this.#o, ranWith));
       };
       if (task instanceof Until) return task as Task<Out>; // the driver has refused it

@@ -3,6 +3,7 @@ import type { Task } from "@microsoft/durabletask-js";
 /** An activity or a sub-orchestration that the code has started. */
 export interface Call {
   readonly action: number;
+  readonly input: unknown;
   readonly shielded: boolean;
 }
 

@@ -4,7 +4,7 @@ import { EventEmitter, once } from "node:events";
 import { after, test } from "node:test";
 import { InterceptingCall, type Interceptor, status } from "@grpc/grpc-js";
 import { NoOpLogger, whenAny } from "@microsoft/durabletask-js";
-import { Activity, Client, ExternalEvent, Orchestrator, RepriseOutcomeUnknown, Saga } from "../src/index.ts";
+import { Activity, Client, ExternalEvent, isOutcomeUnknown, Orchestrator, RepriseOutcomeUnknown, Saga, type Step } from "../src/index.ts";
 import { DevNode } from "../src/testing.ts";
 
 const node = await DevNode.start();
@@ -77,6 +77,12 @@ test("a start refuses a used ID, or joins its run", async () => {
   await assert.rejects(client.start(Pay, "queued", 1, { queue: "none" }), { reason: "no-queue" });
   // @ts-expect-error The input is a number.
   await assert.rejects(client.start(Pay, "", "1"), /the ID is empty/);
+});
+
+test("a start and its result take a name instead of a descriptor", async () => {
+  assert.equal(await (await client.start("pay", "named", 1)).result(), 1);
+  assert.equal(await (await client.start("pay", "named", 2, { join: true })).result(), 1);
+  await assert.rejects(client.result("order", "named"), { reason: "other-orchestrator" });
 });
 
 test("a start whose answer is lost does not take its own run for another", async (t) => {
@@ -157,4 +163,38 @@ test("an undo gets the input with which its step ran, although a later release c
   await node.command("cancel", run.id);
   await assert.rejects(run.result(), { status: "Canceled" });
   assert.deepEqual(undone, ["old car", "old flight", "old room"]);
+});
+
+test("an undo gets the recorded input of a wrapped step, of each try in a loop, and of a step that had none", async () => {
+  type Seat = string | undefined;
+  const [Hold, Free] = [new Activity<Seat, unknown>("hold"), new Activity<Seat, unknown>("free")];
+  const Show = new Orchestrator<null, unknown>("show");
+  const Hurried: Step<Seat, unknown> = { name: "hurried", start: (o, seat) => Hold.start(o, seat, { timeout: "1m" }) };
+  const Prefixed: Step<Seat, unknown> = { name: "prefixed", start: (o, seat) => Hold.start(o, `row ${seat ?? ""}`) };
+  const freed: string[] = [];
+  let release = "old";
+  await node.startWorker((worker) => {
+    worker.bind(Hold, (_, seat) => (seat === "old try 1" ? Promise.reject(new RepriseOutcomeUnknown("no answer")) : charges.emit(seat ?? "none")));
+    worker.bind(Free, (_, seat) => freed.push(seat ?? "none"));
+    worker.bindOrchestrator(Show, (o) =>
+      Saga.run(o, async function* (saga) {
+        yield* saga.call(Hold, Free, release === "old" ? undefined : "new box");
+        yield* saga.call(Hurried, Free, `${release} stall`);
+        yield* saga.call(Prefixed, Free, "A");
+        for (const n of ["1", "2"]) {
+          try {
+            yield* saga.call(Hold, Free, `${release} try ${n}`);
+          } catch (error) {
+            if (!isOutcomeUnknown(error)) throw error;
+          }
+        }
+        return yield* Approval.wait(o);
+      }),
+    );
+  }, { logger: new NoOpLogger() });
+  const [, run] = await Promise.all([once(charges, "old try 2"), client.start(Show, "show", null)]);
+  release = "new";
+  await node.command("cancel", run.id);
+  await assert.rejects(run.result(), { status: "Canceled" });
+  assert.deepEqual(freed, ["old try 2", "old try 1", "A", "old stall", "none"]);
 });

@@ -80,7 +80,7 @@ export class Turns {
     this.actions.set(name, action);
     if (end) return end.getFailuredetails()?.getErrortype() ?? `return ${end.getResult()?.getValue() ?? ""}`;
     if (sent) this.#past.push(events.newEventSentEvent(id, "id", name));
-    else this.#past.push(call ? events.newTaskScheduledEvent(id, name) : events.newTimerCreatedEvent(id, new Date(0)));
+    else this.#past.push(call ? events.newTaskScheduledEvent(id, name, call.getInput()?.getValue()) : events.newTimerCreatedEvent(id, new Date(0)));
     return name;
   }
 }
