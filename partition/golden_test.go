@@ -209,8 +209,9 @@ func stored() map[string][2][]byte {
 			choices: &history.Guard{Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}, decided: true, claims: &rewind.Claims{},
 			reason: "fixed", firstNew: 4, held: 3, heldAgain: 2, unsentBytes: 300, stopped: at(5),
 		}}).Encode()},
-		"guarded-items": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, hasItems: true}}).Encode()},
-		"kept-item":     {rows.PieceKey(itemKey(anAddress, item), 0), rows.PieceValue(1, (&kept{Item: &item, Input: history.Payload(`"a"`)}).encode())},
+		"guarded-section": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, staleSection: 3}}).Encode()},
+		"guarded-items":   {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, hasItems: true}}).Encode()},
+		"kept-item":       {rows.PieceKey(itemKey(anAddress, item), 0), rows.PieceValue(1, (&kept{Item: &item, Input: history.Payload(`"a"`)}).encode())},
 		"kept-held": {rows.PieceKey(heldKey(anAddress, heldGroup, 3), 0), rows.PieceValue(1, (&kept{
 			Mark: rewind.NewStep(history.StepChild, "pay", "p-1"),
 			Held: &holding{Episode: 2, Target: "p-1", Again: true, Bytes: 300, Limit: time.Second, Due: at(6), Since: at(5)},

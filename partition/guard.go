@@ -37,10 +37,12 @@ type guard struct {
 	shown int64
 	// hasItems is set if the rewind has kept items of streams; see keptitems.go.
 	hasItems bool
+	// staleSection is one more than the ID of the last critical section with an old answer; see guardsections.go.
+	staleSection int32
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, pack.Count(12, *v != nil && (*v).hasItems), func() {
+	rows.NestedField(c, *v != nil, pack.Count(12, *v != nil && (*v).hasItems, *v != nil && (*v).staleSection != 0), func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -55,7 +57,8 @@ func guardField(c *pack.Codec, v **guard) {
 		c.Bool(&g.interrupted)
 		pack.Number(c, &g.shown)
 		c.Bool(&g.hasItems)
-	}, 13)
+		pack.Number(c, &g.staleSection)
+	}, 14)
 }
 
 // IsClaiming reports whether the instance runs, and must still claim steps or holds work back after a guarded rewind.

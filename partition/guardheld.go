@@ -131,7 +131,11 @@ func (g *guarded) holdAs(e history.Event, m *rewind.Mark, target history.Instanc
 		return true, nil
 	case g.claims == nil:
 		if g.claims = m.Reopen(g.choices); g.claims == nil {
-			return false, nil
+			f := g.staleCall(e)
+			if f != nil {
+				g.fail(e.ID, m, f)
+			}
+			return f != nil, nil
 		}
 	}
 	h := holding{Episode: g.r.Episodes, Target: target}
@@ -247,6 +251,12 @@ func (g *guarded) release(h heldStep) (bytes int, err error) {
 	}
 	if err != nil {
 		return 0, err
+	}
+	if f := g.staleCall(e); f != nil {
+		if !h.Held.Abandoned {
+			g.fail(e.ID, h.Mark, f)
+		}
+		return f.Bytes(), nil
 	}
 	fx, declared := g.fx, g.r.ratesInInput()
 	if fx.again, h.Reason = nil, g.reason; h.Held.Again {

@@ -143,6 +143,13 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	case len(old.Outcome) == 0 || p.Held.Abandoned:
 		return nil
 	}
+	if old.Intent.Kind == history.KindEntityOperationCalled {
+		e, err := g.decisionOf(p.heldStep)
+		if err != nil {
+			return err
+		}
+		g.noteOldAnswer(e)
+	}
 	return returnOutcome(old, p.id, g.fx)
 }
 

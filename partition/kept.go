@@ -173,6 +173,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 		return false, err
 	}
 	if len(fx.again.Outcome) > 0 {
+		r.guard.noteOldAnswer(e)
 		return true, returnOutcome(fx.again, e.ID, fx)
 	}
 	intent, _ := history.IntentOf(e.Body)

@@ -12,24 +12,27 @@ func (w *Plan) RefuseSection() error {
 }
 
 // CheckSections refuses a guarded rewind if a critical section behind the cut would get old answers from its entities,
-// and then do more. Others may have changed the entities in between. The plan must have been settled.
+// and also call one anew, or do more afterwards. Others may have changed the entities in between. The plan must have
+// been settled.
 func (w *Plan) CheckSections() error {
 	if w.Guard == nil {
 		return nil
 	}
-	stale := false // the present section has got an old answer
+	stale, fresh := false, false // the present section has got an old answer, or a new one
 	for _, d := range w.Past.InDecidedOrder() {
 		call, _ := d.Body.(*history.EntityOperationCalled)
+		locked := call != nil && call.Section != history.NoID
 		switch {
 		case d.Row < w.Cut:
 		case d.Body.Kind() == history.KindEntityUnlockSent:
-			stale = false
+			stale, fresh = false, false
 		case w.RunsAgain(d):
 			if stale && !d.Skipped {
 				return w.RefuseSection()
 			}
-		case call != nil && call.Section != history.NoID:
-			if lock := w.Past.Decisions[call.Section]; lock != nil && lock.IsOpen(w.failedIn) {
+			fresh = fresh || locked && !d.Skipped
+		case locked:
+			if lock := w.Past.Decisions[call.Section]; fresh || lock != nil && lock.IsOpen(w.failedIn) {
 				return w.RefuseSection()
 			}
 			stale = true
