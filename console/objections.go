@@ -21,6 +21,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionStreams:     "Streams would get some of their items again.",
 	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
 	history.ObjectionParent:      "An orchestration above this one may have replaced it, or still may. Look at that one first.",
+	history.ObjectionNoResult:    "A step has no result to keep, and would run again. Keep its failure instead.",
 	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since.",
 	history.ObjectionTooLarge:    "The rewind exceeds a limit. The run's own rewind dialog says which.",
 	history.ObjectionDisplaced:   "The run's queue would not take it back.",

@@ -106,6 +106,8 @@ const (
 	WasUndone    StepOutcome = "undone"
 	WasExpired   StepOutcome = "expired" // of a wait
 	WasNotAsked  StepOutcome = "new"
+	// WasMaybeUndone says that its undo may have acted, but has not completed.
+	WasMaybeUndone StepOutcome = "maybe-undone"
 )
 
 // StepFate says what a plan does with a step.
@@ -190,6 +192,10 @@ func (o Objection) Overrulable() bool {
 // ObjectionParent refuses the guarded rewind of a child alone: its parent has got the failure, and may have replaced the
 // child. [RunAgain] for the name of the child's orchestrator overrules it.
 const ObjectionParent Objection = "parent"
+
+// ObjectionNoResult refuses [KeepResult] for a step that has no result, may have acted, and would run again.
+// [KeepFailure] or [RunAgain] for that step overcomes it.
+const ObjectionNoResult Objection = "no-result"
 
 // No choice overcomes these.
 const (

@@ -16,7 +16,9 @@ func (s PlannedStep) BeforeText() string {
 	case s.Kind == StepReply:
 		text = "replied with an error"
 	case s.Before == WasUnknown:
-		text = "may have acted"
+		text = "outcome unknown"
+	case s.Before == WasMaybeUndone:
+		text = "its undo did not complete"
 	}
 	if s.After != nil {
 		text += fmt.Sprintf(" after #%d", *s.After)
@@ -32,6 +34,9 @@ func (s PlannedStep) PlanText() string {
 	text := cmp.Or(reasonTexts[s.Reason], string(s.Reason))
 	if s.Kind == StepReply {
 		text = cmp.Or(replyTexts[s.Reason], text)
+	}
+	if s.Before == WasMaybeUndone && s.Reason == ReasonUndone {
+		text = "needs your decision: a saga may have undone it"
 	}
 	if s.Awaits != nil {
 		text += fmt.Sprintf(", but waits for #%d", *s.Awaits)

@@ -21,7 +21,7 @@ func (a advisor) onFailed(f Facts) Answer {
 	}
 	if f.OnWorker && f.Failure.IsSDKMismatch() {
 		answer.Sentences = append(answer.Sentences, "The code of its worker did not fit its history. A rollback alone does not bring it back.")
-		answer.Advice = append(answer.Advice, Advice{"From now on, let such instances wait for the rollback instead. Edition 2 does that and more; --park-nondeterministic does only that", a.command("hub set", nil, "--edition", "2")})
+		answer.Advice = append(answer.Advice, Advice{"Only if it failed without being parked first: let such instances wait for the rollback from now on. Edition 2 does that and more; --park-nondeterministic does only that", a.command("hub set", nil, "--edition", "2")})
 	}
 	return answer
 }
@@ -79,6 +79,11 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	} else if above := rewindways.Above(p.Plan); above != nil {
 		answer.Advice = append(answer.Advice, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
 	}
+	cleanups, err := a.cleanupsBelow(f, p.Plan)
+	if err != nil {
+		return err
+	}
+	answer.Advice = append(answer.Advice, cleanups...)
 	ways, err := first.Accepted(p, try)
 	if err != nil {
 		return err
@@ -135,6 +140,32 @@ func safestRewind(try rewindways.Try) (rewindways.Way, history.Preview, error) {
 
 // maxChildPlans is for how many rewound children an answer reads the plan.
 const maxChildPlans = 5
+
+// cleanupsBelow advises the rewinds of children that finish a failed cleanup, if that of p would forget a cancellation.
+func (a advisor) cleanupsBelow(f Facts, p *history.Plan) (all []Advice, _ error) {
+	if !slices.Contains(p.Objections, history.ObjectionCanceled) {
+		return nil, nil
+	}
+	var read []history.InstanceID
+	for _, s := range p.Steps {
+		undoFailed := s.Reason == history.ReasonUndoForgotten && s.Before != history.WasCompleted
+		if !undoFailed || s.Instance == a.id || slices.Contains(read, s.Instance) || len(read) == maxChildPlans {
+			continue
+		}
+		read = append(read, s.Instance)
+		alone, err := f.Preview(s.Instance, history.Change{Action: history.Rewind})
+		if err != nil {
+			return nil, err
+		}
+		if !rewindways.Refused(alone) && alone.Plan != nil && slices.ContainsFunc(alone.Plan.Steps, func(o history.PlannedStep) bool {
+			return o.Instance == s.Instance && o.Number == s.Number && o.Fate == history.FateRun
+		}) {
+			text := fmt.Sprintf("To finish only the cleanup, repair the cause and rewind its sub-orchestration %s. That runs the undo %q again", s.Instance, s.Name)
+			all = append(all, Advice{text, advisor{a.hub, s.Instance}.about("rewind")})
+		}
+	}
+	return all, nil
+}
 
 // childThatFailsAgain returns a child that cannot be rewound, or only to its own error or an expired time limit; or "".
 func (a advisor) childThatFailsAgain(f Facts, w rewindways.Way) (history.InstanceID, error) {

@@ -139,6 +139,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionStreams:     "streams would get some of their items again",
 	history.ObjectionUnguarded:   "without a guard, a step might act twice",
 	history.ObjectionParent:      "an orchestration above it may have replaced it, or still may",
+	history.ObjectionNoResult:    "a step has no result to keep, and would run again",
 	history.ObjectionLock:        "the run has failed in a critical section",
 	history.ObjectionTooLarge:    "the history is too large",
 	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",

@@ -83,6 +83,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
 		t.plan.Unused = nil // they may apply to the others
 	}
+	t.checkKeptResults()
 	stepnames.Shorten(&t.plan.Plan)
 	again := t.out.Reopening
 	if t.out.Refusal != "" {
@@ -166,6 +167,25 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 	}
 	t.addRewound(f, false)
 	return nil
+}
+
+// checkKeptResults refuses to repeat a step that the operator has meant to keep. If another step with its name has a
+// result, or may have one, the decision is for that one.
+func (t *rewoundTree) checkKeptResults() {
+	if t.plan.MoreSteps+t.sum.MoreChildren > 0 {
+		return
+	}
+	completed := make(map[string]bool)
+	for _, s := range t.plan.Steps {
+		completed[s.Name] = completed[s.Name] || s.Before == history.WasCompleted
+	}
+	for _, s := range t.plan.Steps {
+		repeats := s.Before == history.WasUnknown && s.Fate != history.FateKeep && s.Reason != history.ReasonUnclaimed
+		if repeats && !completed[s.Name] && t.guard.Has(history.KeepResult, s.Name) && !t.guard.Chooses(history.RunAgain, s.Number, s.Name) {
+			t.refuse(fmt.Sprintf("step %q has no result to keep, and would run again; to prevent that, add --keep-failure %s",
+				s.Name, shell.Join([]string{s.Name})), history.ObjectionNoResult)
+		}
+	}
 }
 
 func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error {

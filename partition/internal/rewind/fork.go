@@ -30,7 +30,7 @@ func (p *Past) ForkTable(of history.InstanceID, cut int64, undone []*Undo, choic
 		default:
 			line.Fate, line.Reason = history.FateRun, history.ReasonNewKey
 		}
-		t.Steps = append(t.Steps, line)
+		t.Steps = append(t.Steps, s.withUndo(line, u))
 	}
 	Finish(t, of)
 	return t

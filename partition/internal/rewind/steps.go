@@ -140,3 +140,13 @@ func (p *Past) undosByStep() map[int32]*Undo {
 	}
 	return all
 }
+
+// withUndo corrects the line of a step whose undo has not completed. The rule treats it as undone, but people must not.
+func (s step) withUndo(line history.PlannedStep, u *Undo) history.PlannedStep {
+	if line.Before == history.WasUndone && !u.isDone() {
+		if line.Before = history.WasMaybeUndone; line.Reason == history.ReasonStaysUndone {
+			line.Reason = whyUnchanged(s.describe().Before)
+		}
+	}
+	return line
+}

@@ -28,7 +28,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	for _, r := range w.Replies {
 		marks = append(marks, r.Mark)
 	}
-	waits, claims := NewLines(append(marks, w.earlier...), w.Guard), w.Claims()
+	waits, claims, undos := NewLines(append(marks, w.earlier...), w.Guard), w.Claims(), w.Past.undosByStep()
 	for i, s := range w.steps {
 		m, d := marks[i], s.last()
 		if d.Skipped || m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
@@ -48,7 +48,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m, forgotten[d.ID])
 		}
 		_, line.MayBeFrom = w.Past.wayTo(s)
-		t.Steps = append(t.Steps, line)
+		t.Steps = append(t.Steps, s.withUndo(line, undos[d.ID]))
 	}
 	for _, r := range w.Replies {
 		line := r.Unclaimed()
