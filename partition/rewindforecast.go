@@ -34,7 +34,7 @@ type RewindForecast struct {
 	NeedsRepeats bool `msgpack:",omitempty"`
 	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
 	Interrupted bool `msgpack:",omitempty"`
-	// Uncancels is set if a run of edition 2 has failed after a cancellation, and would forget that.
+	// Uncancels is set if a run of edition 2 was canceled, and would forget that.
 	Uncancels bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`

@@ -190,3 +190,21 @@ func TestCanceledRunFailsWithItsCleanup(t *testing.T) {
 		})
 	}
 }
+
+// The payment has begun before the cancellation, so it is no part of the cleanup.
+func TestRewindOfACleanupRepeatsNoEarlierStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			return o.Shielded(func(o *reprise.Orchestration) error {
+				_, unpaid := kioskDo.Call(o, "pay", reprise.Retry(2, 2*time.Minute))
+				if unpaid == nil {
+					return nil
+				}
+				_, err := kioskUndo.Call(o, "a")
+				return errors.Join(unpaid, err)
+			})
+		}, "pay", "-a")
+		w.withdraws(kioskOrder, "order", "")
+		w.ends("order", w.rewind(""), history.Failed, "-a")
+	})
+}

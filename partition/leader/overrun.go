@@ -31,7 +31,9 @@ func (dl *delivery) cancelForOverrun(in *loadedInstance, why *history.Failure, d
 	if err := partition.NoteOverrun(&dl.state, in.addr, in.record, why, droppedEvents); err != nil || !first {
 		return err
 	}
-	if err := dl.postCancel(in, newMessage(dl.now, &history.ExecutionCancelRequested{Reason: "it has exceeded a limit: " + why.Type})); err != nil {
+	cancel := newMessage(dl.now, &history.ExecutionCancelRequested{Reason: "it has exceeded a limit: " + why.Type})
+	cancel.Event.Extra = history.Note{Overrun: true}.Extra()
+	if err := dl.postCancel(in, cancel); err != nil {
 		return err
 	}
 	return dl.instances.store(in)

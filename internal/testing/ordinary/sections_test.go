@@ -94,3 +94,24 @@ func TestRewindFinishesNoSectionWithOldAnswers(t *testing.T) {
 		})
 	}
 }
+
+func TestRewindRepeatsAStepBesideASection(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w, p := newOutage(r, asActivity), newPurses(r)
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			o.Go(func(o *orch) {
+				_ = errors.Join(o.Sleep(2*time.Second), reprise.Critical(o, reprise.Lock(purse), func(s *reprise.Section) error {
+					return errors.Join(errorOf(reprise.Do(s, purse, p.Withdraw, 1)), w.do(o, "mail:1"))
+				}))
+			})
+			return none{}, errors.Join(w.do(o, "ship:1!"), o.Sleep(1500*time.Millisecond), w.do(o, "ship:2!"))
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		get(c.Wait(t.Context(), "a"))(t)
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "ship")
+		expect(t, "the run", describe(c, "a"), "Completed, 0 untaken")
+		expect(t, "the balance", p.total(t, c), "-1")
+	})
+}

@@ -63,7 +63,7 @@ func (w *Plan) whyCanceled() string {
 		return ""
 	}
 	return "it was canceled before it failed, and would forget that and do the rest of its work; " +
-		"finish its cleanup by hand, or add --allow-repeats to take the cancellation back"
+		"if the cleanup of a sub-orchestration has failed, rewind that one; otherwise finish its cleanup by hand, or add --allow-repeats to take the cancellation back"
 }
 
 // whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped

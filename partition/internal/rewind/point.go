@@ -19,7 +19,7 @@ type Way struct {
 	Undone   []*Undo // those that the code forgets
 	// WaitsAgain is the expired wait that gets its whole time again, or nil.
 	WaitsAgain *Decision
-	// Uncancels is set if the run has failed after a cancellation, which it forgets.
+	// Uncancels is set if the run forgets a cancellation; see [Past.canceledIn].
 	Uncancels bool
 
 	point history.PlanPoint
@@ -101,7 +101,10 @@ func (p *Past) wayToFailure(o Options) Way {
 		named, rest = p.printed(failures)
 	}
 	if o.KeepsCancellation && p.canceledIn() == canceled {
-		if i := slices.IndexFunc(failures, func(d *Decision) bool { return named[d] && p.failedIn(d) > canceled }); i >= 0 { // its cleanup has failed
+		isCleanup := func(d *Decision) bool {
+			return named[d] && p.failedIn(d) > canceled && (d.Undo != nil || d.firstTry().Row >= canceled)
+		}
+		if i := slices.IndexFunc(failures, isCleanup); i >= 0 {
 			return Way{Cut: max(p.failedIn(failures[i]), p.forkedIn), point: history.PointFailedStep, from: failures[i]}
 		}
 	}
@@ -157,16 +160,21 @@ func (p *Past) failures() (all []*Decision, canceled int64) {
 }
 
 // canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. From edition 2 on,
-// a child that has ended as canceled counts, too. A run that has failed at a limit was canceled by the server, and a
-// rewind is meant to take that back.
+// a child that has ended as canceled counts, too. The server's cancellation at a limit does not: a rewind is meant to
+// take that back.
 func (p *Past) canceledIn() int64 {
-	f, counts := p.End.Failure, p.End.Status == history.Failed || p.End.Status == history.Canceled && p.hasEdition
-	if !counts || f != nil && (f.Type == history.FailureFlooded || f.Type == history.FailureStreamFull) {
+	if p.End.Status != history.Failed && (p.End.Status != history.Canceled || !p.hasEdition) {
 		return -1
 	}
-	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool {
-		return slices.ContainsFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionCancelRequested })
-	}))
+	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool { return slices.ContainsFunc(events, isWantedCancellation) }))
+}
+
+func isWantedCancellation(e history.Event) bool {
+	if e.Body.Kind() != history.KindExecutionCancelRequested {
+		return false
+	}
+	note, err := e.Note()
+	return err != nil || !note.Overrun // if in doubt, the cancellation stays
 }
 
 // settled returns the episode after the last one in which the code went on while nothing ran. It has failed in

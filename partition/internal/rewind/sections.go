@@ -12,30 +12,31 @@ func (w *Plan) RefuseSection() error {
 }
 
 // CheckSections refuses a guarded rewind if a critical section behind the cut would get old answers from its entities,
-// and also call one anew, or do more afterwards. Others may have changed the entities in between. The plan must have
+// and also call one anew, or repeat a failed step. Others may have changed the entities in between. The plan must have
 // been settled.
 func (w *Plan) CheckSections() error {
 	if w.Guard == nil {
 		return nil
 	}
-	stale, fresh := false, false // the present section has got an old answer, or a new one
+	var stale *Decision // the present section, if it has got an old answer
+	fresh := false      // it has got a new one
 	for _, d := range w.Past.InDecidedOrder() {
 		call, _ := d.Body.(*history.EntityOperationCalled)
 		locked := call != nil && call.Section != history.NoID
 		switch {
 		case d.Row < w.Cut:
 		case d.Body.Kind() == history.KindEntityUnlockSent:
-			stale, fresh = false, false
+			stale, fresh = nil, false
 		case w.RunsAgain(d):
-			if stale && !d.Skipped {
+			// A step that outlasts the section belongs to another coroutine.
+			if stale != nil && !d.Skipped && (locked || !d.HasResult() && d.EndedIn() <= stale.CanceledRow) {
 				return w.RefuseSection()
 			}
 			fresh = fresh || locked && !d.Skipped
 		case locked:
-			if lock := w.Past.Decisions[call.Section]; fresh || lock != nil && lock.IsOpen(w.failedIn) {
+			if stale = w.Past.Decisions[call.Section]; fresh || stale != nil && stale.IsOpen(w.failedIn) {
 				return w.RefuseSection()
 			}
-			stale = true
 		}
 	}
 	return nil
