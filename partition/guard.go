@@ -58,7 +58,7 @@ func guardField(c *pack.Codec, v **guard) {
 		pack.Number(c, &g.shown)
 		c.Bool(&g.hasItems)
 		pack.Number(c, &g.staleSection)
-	}, 14)
+	}, 13, 14)
 }
 
 // IsClaiming reports whether the instance runs, and must still claim steps or holds work back after a guarded rewind.
