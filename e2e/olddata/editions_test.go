@@ -20,7 +20,7 @@ var stories = []struct{ name, output, toCheck string }{
 	{"racing", "winner:0 pack:new", ""},
 	{"earlier", "ship:old", ""}, // the test dismisses its step
 	{"drained", "background:canceled done:true wrap:old", ""},
-	{"draining", "background:canceled done:true canceled+unknown", "#3 outcome-unknown"},
+	{"draining", "background:canceled done:false canceled+unknown", "#3 outcome-unknown"}, // its limit cancels both
 	{"carried", "note:1 put:1 note:2 put:2", ""},
 	{"carrying", "note:1 put:1 note:2 put:2", ""},
 	{"expired", "inner:canceled outer:timeout", ""},
@@ -33,7 +33,7 @@ var stories = []struct{ name, output, toCheck string }{
 func (c *oldCluster) checkEditions(batch string) {
 	ctx := c.ctx()
 	c.checkSteps(id(batch, "unknown"), "#1 outcome-unknown")
-	c.checkSteps(id(batch, "stopped"), "#1 not-undone, #2 outcome-unknown")
+	c.checkSteps(id(batch, "stopped"), "#1 not-undone, #2 not-undone")
 	if in := c.checkSteps(id(batch, "earlier"), "#1 outcome-unknown"); len(in.Earlier) != 1 || len(in.ToCheck) != 1 || in.ToCheck[0].Execution != in.Earlier[0].ID {
 		c.t.Errorf("the earlier executions are %+v; want that of %+v", in.Earlier, in.ToCheck)
 	}
@@ -56,8 +56,8 @@ func (c *oldCluster) checkEditions(batch string) {
 
 	// The step must not get the chance to succeed before that.
 	c.until("the scope has canceled its call", func() (bool, error) {
-		in, err := c.Status(ctx, id(batch, "draining"))
-		return slices.ContainsFunc(in.Waiting, func(w string) bool { return strings.Contains(w, Approval.Name()) }), err
+		in, err := Describe(ctx, c.Client, id(batch, "draining"))
+		return slices.ContainsFunc(in.Events, func(e HistoryEvent) bool { return e.Kind == int(history.KindTaskCancelRequested) }), err
 	})
 }
 
@@ -106,8 +106,8 @@ func (c *oldCluster) checkStories(batch string) {
 		check(c.t, err)
 		items = item.Apply(items)
 	}
-	if len(items) != 1 {
-		c.t.Errorf("the rewound run has published %+v; want one item", items)
+	if len(items) != 2 {
+		c.t.Errorf("the rewound run has published %+v; want an item for each result of its charge", items)
 	}
 }
 
