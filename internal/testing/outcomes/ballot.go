@@ -132,6 +132,8 @@ func (j judge) ballot() {
 			j.complain(messageCountsOnce, "%s has %d effects, and its sender got the error %v", s.Path, n, s.err)
 		case saw == nil && s.err == nil && s.to.Before(deadline) && end.Status == history.Completed:
 			j.complain(takenInOrder, "%s came %v before the deadline, and was not taken", s.Path, deadline.Sub(s.to))
+		case saw != nil && s.from.After(deadline.Add(rounding)):
+			j.complain(takenInOrder, "%s came %v after the deadline, and was taken", s.Path, s.from.Sub(deadline))
 		}
 		for _, t := range j.sent {
 			if later := end.seen[t.Path]; s.err == nil && s.to.Before(t.from) && later != nil && (saw == nil || saw.Place > later.Place) {

@@ -74,6 +74,8 @@ var bugs = []plantedBug{
 		"!b.mayGoOn(in)", "(BUG || !b.mayGoOn(in))", []Rule{owedIsFinished}, features{Handler}},
 	{"a deadline overtakes earlier messages", "future.go",
 		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}, nil},
+	{"late messages beat a deadline that is set again", "order.go",
+		"if f.overdue && !f.aborted", "if !BUG && f.overdue && !f.aborted", []Rule{takenInOrder}, features{Careless, Ballot}},
 	{"an update that has waited is not checked again", "engine/order.go",
 		"&& u.waited", "&& u.waited && !BUG", []Rule{checkHolds}, nil},
 	{"inner code sees the timeout of its scope", "causes.go",
