@@ -62,12 +62,20 @@ func (j judge) replaced(f effect) {
 			continue
 		}
 		for _, old := range j.effects {
-			stands := j.rewoundSince(old.life) && (!old.void || old.voided == f.life)
+			stands := j.rewoundSince(old.life) && (!old.void || old.voided == f.life) && !j.recalled(old, f.life)
 			if branch(old) > branch(f) && (stands || block.Do == Hedge && j.together(f, old)) && j.related(block.Path, f.request, old.request) {
 				j.complain(fallbackStands, "%s came after a rewind, and %s had replaced its step", f.receipt, old.receipt)
 			}
 		}
 	}
+}
+
+// recalled reports whether a child that has booked an entry was undone before a life. That undo only reaches the
+// services, so the entity still shows the entry.
+func (j judge) recalled(f effect, life int) bool {
+	return j.steps[f.Path].has(operations...) && slices.ContainsFunc(j.requests, func(q request) bool {
+		return q.undo && q.succeeded() && j.steps[q.Path].Do == Child && under(f.Path, q.Path) && f.life <= q.life && q.life < life
+	})
 }
 
 // failedBefore reports whether no request of a step has succeeded in an earlier life.

@@ -265,3 +265,10 @@ func TestUnclearStepKeepsItsKeyFromAnotherInput(t *testing.T) {
 		}})
 	}
 }
+
+func TestStepRunsAgainAfterItsFallbackWasRecalled(t *testing.T) {
+	fallback := Step{Do: Fallback, Steps: []Step{step(Charge, Within, Slow), {Do: Child, Steps: []Step{step(Book)}}}}
+	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{fallback, step(Charge, NoUndo, DownTwice)}},
+	}})
+}
