@@ -35,8 +35,8 @@ type branch struct {
 	named bool
 	// actedLate is true if one of its calls has succeeded in a canceled scope, or was given up there.
 	actedLate bool
-	// startsStep is true while it starts a step of a saga.
-	startsStep bool
+	// stepOf is set while it starts a step of that saga.
+	stepOf *Saga
 	// undoes counts the failed sagas that it is undoing. cleansUp also counts its calls of [Saga.Undo].
 	undoes, cleansUp int
 	// refusedStep is the error of the last step that a failed saga has refused.

@@ -38,7 +38,7 @@ func (o *Orchestration) newCall(what string) *future {
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
-		b.called, f.hasUndo = true, b.startsStep
+		b.called, f.hasUndo = true, b.stepOf != nil
 		f.cleanup = b.cleansUp > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
@@ -165,6 +165,16 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		f.askForCheck(history.Unfinished)
 	}
 	f.by.named = f.by.named || f.owed && f.check != nil
+}
+
+// noteCleanupError remembers the error of a shielded scope. The code may have joined the cancellation to it.
+func (r *running) noteCleanupError(err error) {
+	if timeout, ok := errors.AsType[*timeoutError](err); ok {
+		err = timeout
+	}
+	if !errors.Is(err, ErrCanceled) {
+		r.cleanupErrors = append(r.cleanupErrors, err)
+	}
 }
 
 // hasFailedCleanup reports whether the error of a run includes that of a cleanup. Such a run has failed, even if it was

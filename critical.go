@@ -48,7 +48,8 @@ const MaxLocked = history.MaxLockSet
 // Coroutines that each need a section can take turns with a [Mutex].
 //
 // From edition 2 on, a step that would break these rules waits for the section of another coroutine if the step or the
-// section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then, for up to [FinishLimit].
+// section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then, for up to [FinishLimit]. Until
+// then the step has not started, so the end of its block refuses it.
 func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ...SectionOption) error {
 	var options sectionOptions
 	for _, opt := range opts {

@@ -200,10 +200,12 @@ func (p operation) signal(from Sender, e history.InstanceID, in any, inType refl
 func (p operation) start(o *Orchestration, s *Section, e history.InstanceID, in any, inType reflect.Type, opts []OperationOption) *future {
 	options := p.options
 	options.apply(opts)
+	var f *future
 	if s == nil {
-		o.awaitOtherSection()
+		f = o.newCallOutsideSection(p.what(e))
+	} else {
+		f = o.newCall(p.what(e))
 	}
-	f := o.newCall(p.what(e))
 	if f.done {
 		return f
 	}

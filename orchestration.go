@@ -84,8 +84,8 @@ type running struct {
 	// section is the critical section that the orchestration is in or waits for; nil if
 	// there is none.
 	section *Section
-	// sectionWaits counts the shielded coroutines that wait for its end.
-	sectionWaits int
+	// sectionLine has the coroutines that wait for its end, oldest first.
+	sectionLine []*branch
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {

@@ -117,8 +117,7 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 }
 
 func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts []ChildOption) *future {
-	o.awaitOtherSection()
-	f := o.newCall(fmt.Sprintf("sub-orchestration %q", d.name))
+	f := o.newCallOutsideSection(fmt.Sprintf("sub-orchestration %q", d.name))
 	if f.done {
 		return f
 	}

@@ -125,6 +125,9 @@ func (f *future) tryTake() bool {
 		default:
 			h.Deliver(f.arrival)
 		}
+		if f.done && f.o.branch().scope.expiredBefore(f) {
+			return false
+		}
 		if !f.done || f.take() {
 			return f.done
 		}

@@ -107,7 +107,7 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 		return Future[Out]{refused}
 	}
 	o.h.CommitBeforeLocal()
-	f := startStep(o, do, in)
+	f := startStep(o, s, do, in)
 	input := keepInput(f.f, in)
 	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
 		return input.undo(o, nil, func(in In) error { return undo.undo(o, in) })
@@ -121,7 +121,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 		return Future[Out]{refused}
 	}
 	o.h.CommitBeforeLocal()
-	f := startStep(o, do, in)
+	f := startStep(o, s, do, in)
 	input := keepInput(f.f, in)
 	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
 		out, err := f.outcome()

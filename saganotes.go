@@ -4,10 +4,10 @@ import "github.com/reprise-run/reprise/engine"
 
 // The history says which decisions undo which, so that no rewind or fork relies on a step that was undone.
 
-func startStep[In, Out any](o *Orchestration, do Doer[In, Out], in In) (f Future[Out]) {
+func startStep[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], in In) (f Future[Out]) {
 	b := o.branch()
-	b.startsStep = true
-	defer func() { b.startsStep = false }()
+	b.stepOf = s
+	defer func() { b.stepOf = nil }()
 	step := o.h.Do(func() { f = do.do(o, in) })
 	f.f.step = step
 	return f

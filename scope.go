@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -69,8 +68,8 @@ func (o *Orchestration) Shielded(fn func(o *Orchestration) error) error {
 	s.shielded = true
 	cleansUp := o.edition2() && s.inCanceled()
 	err := o.runBlock(s, func() error { return fn(o.in(s)) })
-	if cleansUp && err != nil && !errors.Is(searchable(err), ErrCanceled) { // such as a timeout, which no single call has
-		o.cleanupErrors = append(o.cleanupErrors, err)
+	if cleansUp && err != nil { // no single call may have that error, as after a timeout
+		o.noteCleanupError(searchable(err))
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package reprise
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -21,16 +22,28 @@ func (o *Orchestration) waitsForSection() bool {
 	return o.shielded() || s.o.shielded()
 }
 
-// awaitOtherSection is called before a step that the present section would refuse.
-func (o *Orchestration) awaitOtherSection() {
-	if o.waitsForSection() && o.h.MayWait() {
+// awaitOtherSection is called before a step that the present section would refuse. It reports whether it has waited.
+func (o *Orchestration) awaitOtherSection() bool {
+	waits := o.waitsForSection() && o.h.MayWait()
+	if waits {
 		o.here().awaitNoSection(FinishLimit)
 	}
+	return waits
+}
+
+// newCallOutsideSection is [Orchestration.newCall] for a call that a section forbids.
+func (o *Orchestration) newCallOutsideSection(what string) *future {
+	if saga := o.branch().stepOf; o.awaitOtherSection() && saga != nil {
+		if refused := saga.refusal(o); refused != nil { // it has failed meanwhile
+			return refused
+		}
+	}
+	return o.newCall(what)
 }
 
 // awaitTurnForSection is called before a section asks for its locks. Its wait counts towards [EnterWithin].
 func (o *Orchestration) awaitTurnForSection(options *sectionOptions) error {
-	if !o.waitsForSection() && (o.section != nil || !o.letsCleanupsGoFirst()) || !o.h.MayWait() {
+	if !o.waitsForSection() && (o.section != nil || len(o.sectionLine) == 0) || !o.h.MayWait() {
 		return nil
 	}
 	began := o.h.Now()
@@ -46,20 +59,17 @@ func (o *Orchestration) awaitTurnForSection(options *sectionOptions) error {
 	return nil
 }
 
-// letsCleanupsGoFirst keeps a loop of sections from shutting out the shielded code that waits.
-func (o *Orchestration) letsCleanupsGoFirst() bool { return o.sectionWaits > 0 && !o.shielded() }
-
-// awaitNoSection has a limit, because the section may wait for this very code.
+// awaitNoSection serves coroutines in order, so that a loop of sections shuts none out. It has a limit, because the
+// section may wait for this very code.
 func (o *Orchestration) awaitNoSection(limit time.Duration) (inTime bool) {
-	if o.shielded() {
-		o.sectionWaits++
-		defer func() { o.sectionWaits-- }()
-	}
-	defer o.branch().queue()()
+	me := o.branch()
+	o.sectionLine = append(o.sectionLine, me)
+	defer func() { o.sectionLine = slices.DeleteFunc(o.sectionLine, func(b *branch) bool { return b == me }) }()
+	defer me.queue()()
 	defer o.h.SetStopAside()()
 	inTime = true
 	timer := o.h.CreateNamedTimer(history.SectionWaitTimer, o.h.Now().Add(limit), func(*engine.Promise) { inTime = false })
-	o.wait(func() bool { return o.section == nil && !o.letsCleanupsGoFirst() || !inTime || o.scope.err != nil })
+	o.wait(func() bool { return o.section == nil && o.sectionLine[0] == me || !inTime || o.scope.err != nil })
 	o.h.Cancel(timer, "")
 	return inTime
 }

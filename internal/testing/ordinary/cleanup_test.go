@@ -58,3 +58,22 @@ func TestCleanupMayGiveUpACall(t *testing.T) {
 		}))
 	}, meanwhile: cancels, end: "Canceled 2s canceled"}.run)
 }
+
+func TestCleanupMayReturnTheCancellation(t *testing.T) {
+	after := func(work reprise.Activity[string, none], cleanup reprise.Activity[string, none]) func(*orch) error {
+		return func(o *orch) error {
+			_, canceled := work.Call(o, "work")
+			return o.Shielded(func(o *orch) error {
+				return errors.Join(canceled, errorOf(reprise.WithTimeout(o, time.Second, cleanup.Start(o, "mail"))))
+			})
+		}
+	}
+	tell(t, map[string]story{
+		"beside its timeout":         {code: after(Unbound, Unbound), meanwhile: cancels, end: "Failed 2s canceled+timeout"},
+		"of a call that never began": {code: after(Unbound, Quick), meanwhile: cancels, end: "Canceled 1s canceled", effects: "mail"},
+		"of a call that was running": {
+			code: after(Heeding, Quick), meanwhile: cancels, end: "Canceled 1s canceled+outcome_unknown", effects: "mail",
+			toCheck: `the outcome of activity "heeding" is unknown`,
+		},
+	})
+}

@@ -58,6 +58,25 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 			o.Go(func(o *orch) { _ = o.Shielded(func(o *orch) error { return holdPurse(o, 5*time.Second) }) })
 			return errors.Join(o.Sleep(time.Second), holdPurse(o, time.Second))
 		}, end: "Completed 6s"},
+		"behind a shielded loop": {code: func(o *orch) error {
+			o.Go(func(o *orch) {
+				for range 3 {
+					_ = o.Shielded(func(o *orch) error { return errors.Join(holdPurse(o, 5*time.Second), holdPurse(o, 0)) })
+				}
+			})
+			began := o.Now()
+			return errors.Join(o.Sleep(time.Second), o.Shielded(call), say(o, o.Now().Sub(began).Round(time.Second)))
+		}, end: "Completed 15s", effects: "5s"},
+		"a step whose saga fails meanwhile": {code: func(o *orch) error {
+			var saga reprise.Saga
+			o.Go(func(o *orch) { _ = o.Shielded(func(o *orch) error { return holdPurse(o, 5*time.Second) }) })
+			o.Go(func(o *orch) {
+				_ = say(o, kinds(errorOf(reprise.Step(o, &saga, deposit.On(purse), Story, 1).Await(o))))
+			})
+			err := failAfter(o, time.Second)
+			saga.Compensate(o, &err)
+			return o.Sleep(time.Minute)
+		}, end: "Completed 1m1s", effects: "canceled+not_begun"},
 		"endless": {
 			code: beside(day, call), end: "Failed 10m31s outcome_unknown+declined",
 			toCheck: "the sale was not undone the critical section over @purse@ann was canceled before it had finished",

@@ -113,6 +113,9 @@ func TestPassedDeadlineAdmitsOnlyEarlierMessages(t *testing.T) {
 	stories := map[string]story{}
 	for name, wait := range map[string]func(*orch, time.Duration) error{
 		"WithTimeout": func(o *orch, d time.Duration) error { return errorOf(reprise.WithTimeout(o, d, Approved.Receive(o))) },
+		"WaitUntil": func(o *orch, d time.Duration) error {
+			return o.Within(d, func(o *orch) error { return o.WaitUntil(Approved.Receive(o).Done) })
+		},
 		"Within": func(o *orch, d time.Duration) error {
 			return o.Within(d, func(o *orch) error { return errorOf(Approved.Await(o)) })
 		},
