@@ -306,6 +306,7 @@ func (h *Handle) decide(body history.Body) int32 {
 		kept = h.noteRepeat(body)
 	}
 	h.recallInput(body, kept)
+	kept.restoreTime(inputField(body))
 	id, ok := h.x.decide(body)
 	if !ok {
 		h.x.blockForever()

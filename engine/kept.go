@@ -64,7 +64,9 @@ type keptIndex struct {
 type keptDecision struct {
 	history.KeptDecision
 	repeated bool
-	problem  error // why its input is unreadable
+	// otherTime is set if the code has asked for it with a later time in its input.
+	otherTime bool
+	problem   error // why its input is unreadable
 }
 
 // SetKept tells the execution the decisions that a rewind has kept, and that the recorded episodes have not
@@ -134,7 +136,9 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 		same, unreadable = group.find(inputs, input, id, fits)
 	}
 	if same == nil && unreadable == nil && x.kept.undated {
-		same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits)
+		if same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits); same != nil {
+			same.otherTime = true
+		}
 	}
 	if unreadable != nil {
 		format := "stream %q got an item before the rewind that the codec cannot decode (%s); give the codec its old key, or the stream a new name"

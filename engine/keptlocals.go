@@ -69,6 +69,7 @@ func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 		if task.First != nil && d.Intent == history.LocalIntent(task.Name, "") { // it may have an earlier time in it
 			task.First.takeLocal(task, &history.LocalNote{Input: d.Input})
 		}
+		d.restoreTime(&task.Input)
 		if !d.Done {
 			return false
 		}

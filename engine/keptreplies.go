@@ -9,7 +9,7 @@ func (x *Execution) keptReply(u *history.UpdateRequested) *keptGroup {
 }
 
 // noteSameReply notes it if the next decision repeats the result of a kept reply. An unreadable result counts as
-// another one, so that the operator can decide.
+// another one, so that the operator can decide. So does another time: the code goes on with a value that the caller lacks.
 func (x *Execution) noteSameReply(u *Update, result history.Payload) {
 	group := x.keptReply(u.UpdateRequested)
 	if group == nil {
@@ -18,9 +18,6 @@ func (x *Execution) noteSameReply(u *Update, result history.Payload) {
 	ways := []Inputs{sameBytes{}}
 	if u.Results != nil {
 		ways = append(ways, u.Results)
-	}
-	if x.kept.undated {
-		ways = append(ways, undated{x.kept.times, u.Results})
 	}
 	for _, way := range ways {
 		if same, _ := group.find(way, result, x.nextID, func(history.InstanceID) bool { return true }); same != nil {

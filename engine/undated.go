@@ -106,3 +106,11 @@ func (g *keptGroup) mayHaveActed() *keptGroup {
 	}
 	return g.acted
 }
+
+// restoreTime gives a step that runs again the input with which it may have acted, because its key stands for that.
+// d and input may be nil.
+func (d *keptDecision) restoreTime(input *history.Payload) {
+	if d != nil && input != nil && d.otherTime && !d.Done {
+		*input = d.Input
+	}
+}

@@ -272,3 +272,25 @@ func TestStepRunsAgainAfterItsFallbackWasRecalled(t *testing.T) {
 		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{fallback, step(Charge, NoUndo, DownTwice)}},
 	}})
 }
+
+// The reply has the time in it, and the next step has the reply in its input.
+func TestReplyWithAnotherTimeParks(t *testing.T) {
+	chained := Step{Do: FanIn, Steps: []Step{step(Charge, Chained, NoUndo, AnswerLost)}}
+	for _, with := range []features{{Edition2, Careless, Guarded}, {Edition2, Careless, Guarded, ReadsCode}} {
+		result := check(t, Case{With: with, Programs: []Program{{Number: 31, Then: []Repair{{Do: RewindFrom}},
+			Steps: []Step{{Do: Handler, Steps: []Step{step(Charge)}}, chained, step(Charge, NoUndo, DownTwice)}}}})
+		if result.Rewinds[0][parked] != 1 {
+			t.Errorf("with %v, the run must park: %v", with, result.Rewinds)
+		}
+	}
+}
+
+func TestUnclearStepKeepsItsTimeWithItsKey(t *testing.T) {
+	c := Case{With: features{Edition2, Careless, Guarded}}
+	for _, with := range []features{nil, {Local}, {RetryWith}} {
+		both := Step{Do: FanIn, Steps: []Step{step(Charge), step(Charge, append(with, Dated, NoUndo, AnswerLost)...)}}
+		c.Programs = append(c.Programs, Program{Number: len(c.Programs), Then: []Repair{{Do: RewindFrom}},
+			Steps: []Step{step(Charge), both, step(Charge, NoUndo, DownTwice)}})
+	}
+	check(t, c)
+}

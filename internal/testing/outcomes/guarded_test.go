@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 func block(do Feature, steps ...Step) Step { return Step{Do: do, Steps: steps} }
@@ -88,10 +90,11 @@ func TestUnansweredCallStopsARewind(t *testing.T) {
 	}
 }
 
-// The update arrives again before the code waits for it, and its reply has the time in it.
+// The update arrives again before the code waits for it, and is not refused. Its reply has the time in it, so the
+// operator must ignore that.
 func TestRedoClaimsAReply(t *testing.T) {
 	p := repaired(RewindRedo, step(Charge), step(Update), pay(Down))
-	if got := check(t, Case{With: features{Edition2, Guarded}, Programs: []Program{p}}).Rewinds[0]; got[ranOn] != 1 {
+	if got := check(t, Case{With: features{Edition2, Guarded, ReadsCode}, Programs: []Program{p}}).Rewinds[0]; got[string(history.Ignore)] != 1 || got[leftParked] != 0 {
 		t.Errorf("got %v", got)
 	}
 }

@@ -152,7 +152,7 @@ func (j judge) keys() {
 	for _, q := range j.requests {
 		if p, known := first[q.key]; !known {
 			first[q.key] = q
-		} else if q.key != "" && (p.Path != q.Path || p.After != q.After || p.Time != q.Time && p.life == q.life || p.undo != q.undo || p.instance != q.instance || j.startedAnew(p.life, q.life)) {
+		} else if q.key != "" && (p.Path != q.Path || p.After != q.After || p.Time != q.Time || p.undo != q.undo || p.instance != q.instance || j.startedAnew(p.life, q.life)) {
 			j.complain(keyHasOneCall, "%v and %v have the key %s", p.call, q.call, q.key)
 		}
 	}

@@ -67,7 +67,9 @@ func (o *order) rewindGuarded(id reprise.InstanceID, r Repair) error {
 	if plan.Stage != history.PlanProposed { // it has not failed
 		return client.ErrRefused
 	}
-	o.notePlan(id, plan, opts.Guard)
+	if o.notePlan(id, plan, opts.Guard); opts.Guard != nil {
+		o.tellCallers(opts.Guard.Decisions)
+	}
 	o.revised.Store(true)
 	o.atAll(Rewound)
 	if err = o.client.RewindWith(o.ctx, id, opts); err == nil {
@@ -175,8 +177,20 @@ func (o *order) attend(id reprise.InstanceID) error {
 		return o.client.Terminate(o.ctx, id, nil, client.Recursive())
 	}
 	o.note("decided for %s: %v", id, open)
+	o.tellCallers(open)
 	o.atAll(Decided)
 	return o.client.RewindWith(o.ctx, id, client.RewindOptions{Reason: "decided", Guard: &history.Guard{Decisions: open}})
+}
+
+// tellCallers takes back the replies that the operator ignores.
+func (o *order) tellCallers(decisions []history.Decision) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, d := range decisions {
+		if d.Choice == history.Ignore {
+			delete(o.replies, d.Step)
+		}
+	}
 }
 
 // harmless returns the decisions that a plan offers and that cannot double an effect, in the order of the choices.
@@ -188,7 +202,7 @@ func (o *order) harmless(plan history.Plan, choices ...history.Choice) (all []hi
 			safe := map[history.Choice]bool{
 				history.KeepFailure: true,
 				history.KeepResult:  known, // with a shared name, it might be the result of another step
-				history.Ignore:      reads && s.Name == apologize.Name(),
+				history.Ignore:      reads && (s.Name == apologize.Name() || s.Kind == history.StepReply && s.Reason == history.ReasonOtherInput),
 				history.RunAgain:    reads && known && !o.steps.around(path, Fallback, Hedge, Refunding, AtMostOnce),
 			}
 			if safe[c] && slices.Contains(s.Choices, c) {

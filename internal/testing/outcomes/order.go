@@ -140,7 +140,9 @@ func (o *order) await() bool {
 	defer callers.Wait()
 	defer cancel()
 	o.mu.Lock()
-	o.replies = map[string][]receipt{}
+	if o.replies == nil || !guarded(o.with) { // a guarded rewind must keep to the replies
+		o.replies = map[string][]receipt{}
+	}
 	for _, s := range o.steps {
 		tardy := s.has(Tardy) && s.has(Within, Impatient) && o.made == nil
 		if s.has(Event, Update, Handler) && !o.raised[s.Path] && !tardy {
@@ -253,6 +255,7 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	if o.meet(r.Do); r.Do == Restart || o.currentRoot() != old {
 		o.mu.Lock()
 		clear(o.raised)
+		clear(o.replies)
 		o.mu.Unlock()
 	}
 	e.repairs = append(e.repairs, r.Do)
