@@ -68,7 +68,7 @@ func (a *attempts) requestEnd(reason string) {
 // succeed ends the call with its result.
 func (a *attempts) succeed(result history.Payload) {
 	f := a.future
-	if f.call != nil && f.canceled != nil && !f.owed {
+	if f.call != nil && f.canceled != nil && (f.lost || !f.owed) {
 		f.askForCheck(history.UnseenSuccess)
 	}
 	_, late := f.canceled.(*CanceledError)

@@ -183,7 +183,10 @@ type future struct {
 	message *messageWait
 	call    *attempts
 	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
+	// That is decided when it is canceled.
 	owed bool
+	// lost is true if another future has won a race against it, so that nobody relies on its success.
+	lost bool
 	// hasUndo is true for a step of a saga. A local one is done before it gets its step and its saga.
 	hasUndo bool
 	// cleanup is true for an undo, and for a shielded call that began after a cancellation.
@@ -263,7 +266,7 @@ func (f *future) endWithScope(err *CanceledError) {
 			return
 		}
 	case f.call != nil && !f.ending:
-		f.owed = f.owed || f.by.losesWork(err, waits) || f.o.scope.cutsShort(err)
+		f.owed = f.owed || f.by.losesWork(err, waits) || f.o.scope.cutsShort(err) || f.saga.cutsShort(f, err)
 	}
 	f.end(err, err.recordedReason())
 }

@@ -48,7 +48,7 @@ func Race(o *Orchestration, cases ...Awaitable) (int, error) {
 // dropLosers cancels the futures whose outcome the code has not got, and waits for them.
 func (o *Orchestration) dropLosers(futures []*future) {
 	for _, f := range futures {
-		switch {
+		switch f.lost = !f.done; {
 		case f.done && f.begun && f.err == nil && !f.seen:
 			f.askForCheck(history.UnseenSuccess)
 		case o.scope.err != nil:

@@ -39,6 +39,8 @@ type Saga struct {
 	lastAdd moment
 	failure *sagaFailure
 	undoing int // counts the calls of Undo that have not returned
+	// finishesIn is the scope of Compensate while the saga has succeeded, and waits for its steps.
+	finishesIn *scope
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
 	panics int

@@ -87,22 +87,27 @@ func (s *Saga) finish(o *Orchestration) {
 		return
 	}
 	defer o.pauseHandlers()()
-	for _, step := range s.steps {
-		if runs(step) && !step.future.ending {
-			step.future.owed = true
-		}
-	}
-	if o.letFinish(o.here().scope, works) {
+	s.finishesIn = o.here().scope
+	defer func() { s.finishesIn = nil }()
+	if o.letFinish(s.finishesIn, works) {
 		return
 	}
 	var slow []*future
 	for _, step := range s.steps {
 		if err := tooSlow(s.born); runs(step) {
-			slow, step.future.owed = append(slow, step.future), true
-			step.future.end(err, err.Reason)
+			f := step.future
+			slow, f.owed = append(slow, f), f.owed || !f.ending
+			f.end(err, err.Reason)
 		}
 	}
 	o.join(slow)
+}
+
+// cutsShort reports whether a cancellation ends the wait of the saga for a step, because it comes from a scope around the
+// saga. One from further inside is the code's own choice. s may be nil.
+func (s *Saga) cutsShort(step *future, err *CanceledError) bool {
+	return s != nil && s.finishesIn != nil && !step.o.scope.inBackground() &&
+		s.finishesIn.find(func(around *scope) bool { return around.err == err }) != nil
 }
 
 // stopWork cancels the work of a saga that has failed, and waits for it. That is its steps, the coroutines that have made

@@ -127,3 +127,38 @@ func TestLosersAndHelpersAtTheEnd(t *testing.T) {
 		}, pays, "Completed 1s", "", ""},
 	})
 }
+
+// A saga or a run has succeeded, and waits for calls of a coroutine. Who cancels them decides what the status names.
+func TestCancellationsWhileASagaFinishes(t *testing.T) {
+	const s = time.Second
+	beside := func(fn func(*orch, *reprise.Saga)) func(*orch) error {
+		return inSaga(func(o *orch, saga *reprise.Saga) error {
+			o.Go(func(o *orch) { fn(o, saga) })
+			return o.Sleep(s / 2)
+		})
+	}
+	tell(t, map[string]story{
+		"lost race": {beside(func(o *orch, saga *reprise.Saga) {
+			_, _ = reprise.Race(o, reprise.Step(o, saga, Stubborn, Undo, "a"), o.Timer(s))
+		}), nil, "Completed 10s", "pay a", late},
+		"own Cancel": {beside(func(o *orch, saga *reprise.Saga) {
+			step := reprise.Step(o, saga, Stubborn, Undo, "a")
+			_ = o.Sleep(s)
+			step.Cancel(o)
+		}), nil, "Completed 10s", "pay a", late},
+		"own time limit": {beside(func(o *orch, saga *reprise.Saga) {
+			_ = o.Within(s, func(o *orch) error { return errorOf(reprise.Step(o, saga, Unbound, Undo, "a").Await(o)) })
+		}), nil, "Completed 1s", "pay", ""},
+		"canceled run": {beside(func(o *orch, saga *reprise.Saga) {
+			_, _ = reprise.Step(o, saga, Unbound, Undo, "a").Await(o)
+		}), cancels, "Completed 1s", "pay", `activity "unbound" was canceled before it had finished`},
+		"lost race in a canceled run": {func(o *orch) error {
+			o.Go(func(o *orch) {
+				first := Stubborn.Start(o, "a")
+				_ = o.Sleep(s / 4)
+				_, _ = reprise.Race(o, first, Stubborn.Start(o, "b"))
+			})
+			return o.Sleep(s / 2)
+		}, cancels, "Completed 10s", "a b", late},
+	})
+}

@@ -294,3 +294,9 @@ func TestUnclearStepKeepsItsTimeWithItsKey(t *testing.T) {
 	}
 	check(t, c)
 }
+
+// The saga has succeeded, and waits for its steps, when a race cancels one of them.
+func TestLoserOfARaceInAFinishingSagaIsNamed(t *testing.T) {
+	race := Step{Do: Select, Steps: []Step{step(Charge, Yields), step(Charge, Stubborn)}}
+	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{{Do: Hasty, Steps: []Step{step(Peek), race}}}}}})
+}
