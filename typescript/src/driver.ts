@@ -1,5 +1,6 @@
-import { type OrchestrationContext, Task, TaskFailedError, type TaskOptions } from "@microsoft/durabletask-js";
+import { type OrchestrationContext, Task, TaskFailedError, type TaskOptions, TimerTask } from "@microsoft/durabletask-js";
 import { Inbox } from "./inbox.ts";
+import { Order } from "./order.ts";
 import { keepUnknown, RunCanceled } from "./outcomes.ts";
 import { Repairs } from "./repairs.ts";
 import type { Scope } from "./scope.ts";
@@ -35,6 +36,8 @@ export class Driver {
   #inputs: Map<number, string> | undefined;
   readonly #repairs: Repairs;
   /** Undefined without an edition. */
+  readonly #order: Order | undefined;
+  /** Likewise. */
   readonly #inbox: Inbox | undefined;
   #wasCanceled = false;
   /** Undefined once the code has got it outside of sagas. */
@@ -53,7 +56,8 @@ export class Driver {
     this.hasDescriptor = hasDescriptor;
     this.hasEdition = hasDescriptor && claimEdition(o, () => this.#report());
     if (this.hasEdition) this.#cancellation = o.waitForExternalEvent("reprise.cancel");
-    this.#inbox = this.hasEdition ? new Inbox(o, turn.history) : undefined;
+    this.#order = this.hasEdition ? new Order(turn.history) : undefined;
+    this.#inbox = this.#order && new Inbox(o, turn.history, this.#order);
     this.#intercept(o);
     drivers.set(o, this);
   }
@@ -109,6 +113,11 @@ export class Driver {
     return "reprise.shielded" in this.tags;
   }
 
+  /** True if the next step or wait throws the cancellation. */
+  get isCanceled(): boolean {
+    return this.#cancellation?.isComplete === true && !this.isShielded;
+  }
+
   /** Returns what the server needs to know after the turn. */
   #report(): object {
     const cancel = [...this.unwanted].filter(([, task]) => !task.isComplete).map(([action]) => action);
@@ -126,15 +135,23 @@ export class Driver {
       callSubOrchestrator: (name, input, options) => this.#call(input, options, (tags) => child(name, input, { ...options, tags })),
       createTimer: (fireAt) => {
         const [task, action] = [timer(fireAt), lastAction(o)];
+        this.#order?.add(task, { action });
         if (this.hasEdition) onCancel(o, task, () => o.isReplaying || this.unwanted.set(action, task));
         return task;
       },
       continueAsNew: (input, keepEvents = this.hasDescriptor) => {
         if (this.scopes.size > 0) throw this.#misuse("continueAsNew would end the run before its saga: call it after Saga.run");
         this.refuseMistakes();
+        if (this.isCanceled) throw this.#takeCancellation();
         continueAsNew(input, keepEvents);
       },
     } satisfies Partial<OrchestrationContext>);
+    const operation = o.entities.callEntity.bind(o.entities);
+    o.entities.callEntity = <T>(...args: Parameters<typeof operation>) => {
+      const task = operation<T>(...args);
+      this.#order?.add(task, { action: lastAction(o) });
+      return task;
+    };
   }
 
   async *#drive(code: Code): Steps<unknown> {
@@ -176,23 +193,29 @@ export class Driver {
     if (!isTask(task)) return yield task as Task<unknown>; // the SDK fails the run
     // If the yield before gave a value, SDK 0.4.0 takes a task that has already failed for a success.
     if (task.isFailed && afterValue && !this.#mayRepair()) return undefined;
-    const over = new Until(() => this.#hasEnded(task) || (this.#isCanceled() && isIdle(this.#o, task)));
+    const over = new Until(() => this.#hasEnded(task) || (this.isCanceled && isIdle(this.#o, task)));
     if (!over.isComplete) {
       const lost = this.#failedWinner();
       if (lost && !this.isShielded && isIdle(this.#o, task)) throw this.#refuse(lost);
       this.#refusals = [];
       yield over;
     }
-    if (!task.isComplete) throw this.#refuse(this.#takeCancellation());
+    if (task.isComplete) this.#order?.settle(task);
+    if (!task.isComplete || (this.isCanceled && this.#endsByWait(task))) throw this.#refuse(this.#takeCancellation());
     for (const scope of this.scopes) {
       for (const each of outcomesOf(task)) scope.see(each);
       for (const each of winnersOf(task)) if (each.isFailed && scope.unseen.has(each)) scope.failedWinners.add(each);
     }
     // The code will clean up after this failure. A cancellation that came later would refuse its first step.
-    if (task.isFailed && this.#isCanceled()) throw this.#takeCancellation(task.getException());
+    if (task.isFailed && this.isCanceled) throw this.#takeCancellation(task.getException());
     if (task.isFailed) throw task.getException();
     for (const each of winnersOf(task)) this.#inbox?.see(each);
     return task.result;
+  }
+
+  /** Reports whether the code would go on because of a timer or a new event. */
+  #endsByWait(task: Task<unknown>): boolean {
+    return winnersOf(task).some((each) => each instanceof TimerTask || this.#inbox?.holdsUnread(each));
   }
 
   #hasEnded(task: Task<unknown>): boolean {
@@ -210,6 +233,7 @@ export class Driver {
     }
     const task = begin({ ...options?.tags, ...this.tags });
     if (options?.retry) keepUnknown(task);
+    this.#order?.add(task, { action: lastAction(this.#o) });
     for (const scope of this.scopes) scope.calls.set(task, { action: lastAction(this.#o), input, shielded: this.isShielded });
     return task;
   }
@@ -220,7 +244,7 @@ export class Driver {
     }
     const mistake = this.#mistake();
     if (mistake || this.isShielded) return mistake;
-    if (this.#isCanceled()) return this.#takeCancellation();
+    if (this.isCanceled) return this.#takeCancellation();
     return this.#failedWinner();
   }
 
@@ -250,10 +274,6 @@ export class Driver {
 
   #mayRepair(): boolean {
     return this.hasEdition || this.#repairs.apply();
-  }
-
-  #isCanceled(): boolean {
-    return this.#cancellation?.isComplete === true && !this.isShielded;
   }
 
   #takeCancellation(cause?: Error): Error {

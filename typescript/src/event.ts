@@ -1,4 +1,5 @@
-import { type OrchestrationContext, whenAny } from "@microsoft/durabletask-js";
+import { type OrchestrationContext, TimerTask, whenAny } from "@microsoft/durabletask-js";
+import { Driver } from "./driver.ts";
 import { type Duration, milliseconds } from "./options.ts";
 import { type Steps, watched } from "./steps.ts";
 import { abandon } from "./tasks.ts";
@@ -20,6 +21,7 @@ export class ExternalEvent<T> {
 
   async *#wait(o: OrchestrationContext, timeout: Duration | undefined): Steps<T | undefined> {
     const seconds = timeout === undefined ? undefined : milliseconds(timeout) / 1000;
+    if (Driver.of(o)?.isCanceled) yield new TimerTask(); // this throws, and leaves a waiting event to the clean-up
     const event = o.waitForExternalEvent(this.name);
     const timer = seconds === undefined || event.isComplete ? undefined : o.createTimer(seconds);
     try {

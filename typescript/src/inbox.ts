@@ -1,5 +1,7 @@
 import type { OrchestrationContext, Task } from "@microsoft/durabletask-js";
 import type { HistoryEvent, OrchestratorAction } from "@microsoft/durabletask-js/dist/proto/orchestrator_service_pb.js";
+import type { Order } from "./order.ts";
+import { onEvent } from "./tasks.ts";
 
 /** The private members of the SDK's context that say how a turn ends. */
 interface Internals {
@@ -20,12 +22,16 @@ export class Inbox {
   codeRuns = false;
   readonly #sdk: Internals;
   readonly #history: () => HistoryEvent[];
+  readonly #order: Order;
+  /** The waits that have got an event, in the order of the events. */
   readonly #waits = new Map<string, Task<unknown>[]>();
-  readonly #read = new Set<Task<unknown>>();
+  /** Those of them that the code has not read. */
+  readonly #unread = new Set<Task<unknown>>();
 
-  constructor(o: OrchestrationContext, history: () => HistoryEvent[]) {
+  constructor(o: OrchestrationContext, history: () => HistoryEvent[], order: Order) {
     this.#sdk = o as unknown as Internals;
     this.#history = history;
+    this.#order = order;
     const wait = o.waitForExternalEvent.bind(o);
     o.waitForExternalEvent = (name) => this.#watch(name.toLowerCase(), wait(name));
     // The SDK would sort the events by name, and drop those that a wait has taken.
@@ -39,28 +45,37 @@ export class Inbox {
 
   /** Notes that the code has got the outcome of a task. After continueAsNew, that comes too late. */
   see(task: Task<unknown>): void {
-    if (task.isComplete && !this.#sdk._isComplete) this.#read.add(task);
+    if (!this.#sdk._isComplete) this.#unread.delete(task);
+  }
+
+  /** Reports whether a task has got an event that the code has not read. */
+  holdsUnread(task: Task<unknown>): boolean {
+    return this.#unread.has(task);
   }
 
   /** Returns the unread events by their numbers, oldest first. */
   unread(): Map<number, HistoryEvent> {
-    const waits = new Map([...this.#waits].map(([name, all]) => [name, all.filter((wait) => wait.isComplete).reverse()]));
+    const waits = new Map([...this.#waits].map(([name, all]) => [name, all.toReversed()]));
     const unread = new Map<number, HistoryEvent>();
     let number = 0;
     for (const event of this.#history()) {
       const name = nameOf(event);
       if (name === undefined || reserved.has(name)) continue;
       const wait = waits.get(name)?.pop();
-      if (!wait || !this.#read.has(wait)) unread.set(number, event);
+      if (!wait || this.#unread.has(wait)) unread.set(number, event);
       number++;
     }
     return unread;
   }
 
   #watch<T>(name: string, wait: Task<T>): Task<T> {
-    const waits = this.#waits.get(name) ?? [];
-    waits.push(wait);
-    this.#waits.set(name, waits);
+    onEvent(wait, () => {
+      const waits = this.#waits.get(name) ?? [];
+      this.#order.add(wait, { event: name, nth: waits.length });
+      waits.push(wait);
+      this.#waits.set(name, waits);
+      this.#unread.add(wait);
+    });
     const result = wait.getResult.bind(wait);
     const getResult = () => {
       if (this.codeRuns) this.see(wait);

@@ -16,8 +16,8 @@ export class Until extends Task<unknown> {
   }
 }
 
-const isGroup = (task: Task<unknown>): task is CompositeTask<unknown> => "_tasks" in task;
-const isWhenAll = (task: Task<unknown>): boolean => "pendingTasks" in task;
+export const isGroup = (task: Task<unknown>): task is CompositeTask<unknown> => "_tasks" in task;
+export const isWhenAll = (task: Task<unknown>): boolean => "pendingTasks" in task;
 const waitsOf = (o: OrchestrationContext) => (o as unknown as { _pendingEvents: Record<string, Task<unknown>[]> })._pendingEvents;
 
 /** Reports whether a task has ended, or should have. The SDK tells only the newest whenAll or whenAny of a task's end. */
@@ -68,6 +68,17 @@ export function isIdle(o: OrchestrationContext, task: Task<unknown>): boolean {
   if (task.isComplete || task instanceof TimerTask) return true;
   if (isGroup(task)) return task._tasks.every((part) => isIdle(o, part));
   return Object.values(waitsOf(o)).some((waits) => waits.includes(task));
+}
+
+/** Calls back when a wait gets its event, and before a whenAll or whenAny learns of that. */
+export function onEvent(wait: Task<unknown>, got: () => void): void {
+  if (wait.isComplete) got();
+  const open = wait as unknown as { complete(data: unknown): void };
+  const complete = open.complete.bind(open);
+  open.complete = (data) => {
+    got();
+    complete(data);
+  };
 }
 
 /** Ends the wait for an event, so that it takes none. */
