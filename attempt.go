@@ -13,7 +13,8 @@ import (
 type AttemptInfo struct {
 	// Key is the idempotency key: all attempts of one activity have the same, and no other
 	// activity has it. Pass it to the services that the activity calls. It stays the same after a
-	// rewind, but not when an undone step is redone, or the orchestration is started again.
+	// rewind, but not when an undone step is redone, or the orchestration is started again. After
+	// the restore of a backup, all this holds only while the run takes the same path as before.
 	Key string
 	// Fence increases with each attempt. A service that remembers the highest fence for
 	// each key can refuse calls of an outdated attempt.
