@@ -178,6 +178,7 @@ func stored() map[string][2][]byte {
 		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", repeated: true}).Encode()},
 		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, EditionUnknown: true}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
+		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", FollowsEdition: true}).Encode()},
 		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
 		"kept-for-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
 			named: []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}}, kept: true,

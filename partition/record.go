@@ -150,6 +150,8 @@ type Record struct {
 	WasUnclear, FollowsUnclear bool
 	// Edition is the one that the history records; 0: none. It needs format level 7.
 	Edition int
+	// FollowsEdition is set if a worker of an SDK has run the execution before this one with an edition.
+	FollowsEdition bool
 	// Overrun is the failure with which the run must end after its cleanup, because it has exceeded a limit.
 	// DroppedEvents counts the events that had no room since. Both need edition 2.
 	Overrun       *history.Failure
@@ -199,7 +201,7 @@ func (r *Record) Encode() []byte {
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
-			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0))
+			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -320,6 +322,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.Quiet)
 	c.Time(&r.rewoundUpdates)
 	pack.Binary(c, &r.unseenUpdates)
+	c.Bool(&r.FollowsEdition)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -408,6 +411,7 @@ func (r *Record) String() string {
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
 	l.number("edition", int64(r.Edition))
+	l.flag("follows-edition", r.FollowsEdition)
 	if all := r.allReleases(); len(all) > 0 {
 		l.add("releases=%q", all)
 	}

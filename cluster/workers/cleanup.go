@@ -19,6 +19,10 @@ type cleanup struct {
 	limit   deadline
 	limits  int // how many it has had
 
+	// expected is set in the first turn after a continue-as-new. The code has not stated its edition yet, but
+	// earlier executions may have left it something to clean up.
+	expected bool
+
 	unwanted []int32 // the actions that the code itself cancels in this turn
 }
 
@@ -53,13 +57,18 @@ func (x *execution) cancel(reason string, f *history.Failure) history.Episode {
 // results. Otherwise the code could start a step unaware, and the server would take that for cleanup.
 func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error {
 	c := &x.cleanup
-	if x.steps == nil || c.failure != nil {
+	if next := slices.IndexFunc(events, beginsTurn); next >= 0 {
+		events = events[:next]
+	}
+	if c.failure != nil || x.steps == nil && !c.expected && history.EditionIn(events) == 0 {
 		return nil
 	}
 	for _, e := range events {
 		switch b := e.Body.(type) {
-		case history.OrchestratorStarted:
-			return nil
+		case *history.ExecutionStarted:
+			if (deadline{at: b.Deadline}).hasPassed(now) {
+				c.reason, c.failure = deadlineReason, deadlineFailure()
+			}
 		case *history.ExecutionCancelRequested:
 			c.reason, c.failure = b.Reason, canceledFailure(b.Reason)
 		case *history.TimerFired:
@@ -68,11 +77,21 @@ func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error 
 			}
 		}
 		if c.failure != nil {
-			x.steps.Canceled = true
-			return x.tell(cancelEvent, map[string]any{"reason": c.reason, "timeout": e.Body.Kind() == history.KindTimerFired}, now)
+			if x.steps != nil {
+				x.steps.Canceled = true
+			}
+			return x.tell(cancelEvent, map[string]any{"reason": c.reason, "timeout": e.Body.Kind() != history.KindExecutionCancelRequested}, now)
 		}
 	}
 	return nil
+}
+
+func beginsTurn(e history.Event) bool { return e.Body.Kind() == history.KindOrchestratorStarted }
+
+// newSteps begins to follow the steps, once the code has stated its edition.
+func (x *execution) newSteps() {
+	x.steps = tasktags.NewSteps()
+	x.steps.Canceled = x.cleanup.failure != nil
 }
 
 // beginCleanup asks the steps of earlier turns to end, and limits the rest of the execution.

@@ -35,7 +35,7 @@ func (d deadline) hasPassed(now time.Time) bool {
 
 // armDeadline adds the timer to an episode, if the execution needs one.
 func (x *execution) armDeadline(episode *history.Episode) error {
-	if x.deadline.at.IsZero() || x.deadline.armed {
+	if x.deadline.at.IsZero() || x.deadline.armed || x.cleanup.failure != nil {
 		return nil
 	}
 	return x.arm(episode, &history.TimerCreated{FireAt: x.deadline.at}, nil)

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -102,7 +101,7 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	switch {
 	case stated == 0 || x.position.LastID != history.NoID || !slices.ContainsFunc(req.Arrived, begins):
 	case req.FormatLevel >= history.EditionLevel:
-		x.steps = tasktags.NewSteps()
+		x.newSteps()
 		episode.Decided = slices.Insert(episode.Decided, 0, history.Event{Body: history.EditionRecord(stated)})
 	default:
 		why := reason.NeedsUpgrade.With(strconv.Itoa(stated))
@@ -125,7 +124,8 @@ func (x *execution) noteSagas(w statusWrapper, end *history.ExecutionCompleted) 
 // beginEdition takes the record of an edition. The code needs that when it starts, so it precedes all other events.
 func (x *execution) beginEdition(record *history.PatchApplied, at time.Time) error {
 	rest := x.past
-	x.past, x.steps = nil, tasktags.NewSteps()
+	x.past = nil
+	x.newSteps()
 	err := x.tell(editionEvent, history.EditionOf(record), at)
 	x.past = append(x.past, rest...)
 	return err

@@ -142,6 +142,8 @@ type Origin struct {
 	Last, Caller uint64
 	// Continued is the release that has just continued it as new, and so has written its input. Last is 0 then.
 	Continued uint64
+	// FollowsEdition is set before the first episode, if code of an SDK with an edition has continued it as new.
+	FollowsEdition bool
 	// Home names the release of Go workers to which a run of edition 2 belongs.
 	Home string
 	// Created is zero before the first episode of an instance that has continued as new.

@@ -203,7 +203,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 
 func originOf(r *partition.Record) contract.Origin {
 	if r.JustContinued() {
-		return contract.Origin{Caller: r.Caller, Continued: r.Writer}
+		return contract.Origin{Caller: r.Caller, Continued: r.Writer, FollowsEdition: r.FollowsEdition}
 	}
 	return contract.Origin{Last: r.Writer, Caller: r.Caller, Created: r.Created, Rewound: r.HistoryOf != ""}
 }

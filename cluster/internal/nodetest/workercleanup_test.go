@@ -128,7 +128,7 @@ func TestSDKCleanupAfterATimeLimitIsBounded(t *testing.T) {
 		}
 		p.decideIn2(p.next())
 		in := w.endsAs(ref, history.Canceled, "")
-		if !strings.Contains(in.Failure.Message, "cleanup took longer than 10m") || history.DescribeSteps(in.ToCheck) != `activity "charge" was not undone` {
+		if !strings.Contains(in.Failure.Message, "cleanup took longer than 10m") || history.DescribeSteps(in.ToCheck) != `activity "charge" may not have been undone` {
 			t.Errorf("it has ended with %+v and %v", in.Failure, in.ToCheck)
 		}
 	})
@@ -170,6 +170,30 @@ func TestSDKCleanupBeginsBeforeTheResultsOfItsTurn(t *testing.T) {
 		p.decideIn2(busy)
 		p.turnWith(toldOfCancel + " 1:ok")
 	})
+}
+
+func TestSDKCleanupBeginsInTheFirstTurnAfterAContinueAsNew(t *testing.T) {
+	for _, told := range []string{`cancel{"reason":"no","timeout":false}`, `cancel{"reason":"the orchestration's deadline has passed","timeout":true}`} {
+		withThreeNodes(t, func(t *testing.T, w *testCluster) {
+			p, req := w.puppet("n1", workers.Hello{}), startOf("script", w.idLedBy("n2", "s"), 0)
+			req.Timeout = 5 * time.Second
+			ref := w.submit(req)
+			busy := p.next()
+			if strings.Contains(told, "deadline") {
+				pass(req.Timeout)
+			} else {
+				p.cancelRun(ref)
+			}
+			p.decideIn2(busy, endAction(history.ContinuedAsNew, "0"))
+			p.decideIn2(p.turnWith(told), stepAction(1, "release"))
+			release := p.next()
+			pass(time.Second)
+			w.crash("n2")
+			p.finish(release, "1")
+			p.decideIn2(p.turnWith("edition2 "+told+" 1:ok"), throwAction("RepriseCanceled"))
+			w.endsAs(ref, history.Canceled, "")
+		})
+	}
 }
 
 func TestSDKEditionIsThatOfTheFirstTurn(t *testing.T) {
