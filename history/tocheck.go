@@ -81,7 +81,7 @@ func (s StepToCheck) String() string {
 	case Unfinished:
 		return s.Step + " was canceled before it had finished"
 	case NotUndone:
-		return s.Step + " was not undone"
+		return s.Step + " may not have been undone"
 	}
 	return s.Step + ": " + string(s.Cause)
 }

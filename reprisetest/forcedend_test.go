@@ -34,7 +34,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 	const (
 		unknown   = `the outcome of activity "fare.pay" is unknown`
 		succeeded = `activity "fare.pay" succeeded although it was no longer wanted`
-		notUndone = `activity "fare.pay" was not undone`
+		notUndone = `activity "fare.pay" may not have been undone`
 	)
 	pay := func(end string, opts ...reprise.ActivityOption) func(*orch) error {
 		return func(o *orch) error { _, err := payFare.Call(o, end, opts...); return err }

@@ -216,7 +216,7 @@ func TestSagaWithOneStreamTooMany(t *testing.T) {
 				})
 				cl := start(t, r).Client()
 				err := sail(t, cl, 1)
-				want, undone := `activity "boat.rent" was not undone`, history.Undone("")
+				want, undone := `activity "boat.rent" may not have been undone`, history.Undone("")
 				if c.edition == 2 {
 					want, undone = "", "redo"
 				}
@@ -363,7 +363,7 @@ func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
 		if err := c.Terminate(t.Context(), "trip", nil); err != nil {
 			t.Fatal(err)
 		}
-		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != "the deposit was not undone" {
+		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != "the deposit may not have been undone" {
 			t.Error(got)
 		}
 	})
@@ -394,7 +394,7 @@ func TestTerminationNamesTheStepsThatStay(t *testing.T) {
 		if err := c.Terminate(t.Context(), "trip", nil); err != nil {
 			t.Fatal(err)
 		}
-		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != `the deposit was not undone; activity "boat.rent" was not undone` {
+		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != `the deposit may not have been undone; activity "boat.rent" may not have been undone` {
 			t.Error(got)
 		}
 	})

@@ -20,7 +20,7 @@ func TestStepsToCheck(t *testing.T) {
 	charge, ship := call(1, "charge", map[string]string{stepTag: "a", sagaTag: "s"}), call(2, "ship", nil)
 	refund := call(3, "refund", map[string]string{undoesTag: "a"})
 	paid := func() { s.End(charge(), nil) }
-	const kept, unknown = `activity "charge" was not undone`, `the outcome of activity "ship" is unknown`
+	const kept, unknown = `activity "charge" may not have been undone`, `the outcome of activity "ship" is unknown`
 	for name, c := range map[string]struct {
 		run            func()
 		sagas          map[string]bool

@@ -107,7 +107,7 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 				again := startOf("booking", "order", 0)
 				again.Execution, again.Identity.ID = history.ExecutionID(strings.Repeat("a", 32)), "again"
 				again.Reuse = leader.ReusePolicy{history.Terminated: leader.Replace}
-				if steps := terminated(again).ToCheck; history.DescribeSteps(steps) != `activity "booking.pay" of an earlier execution was not undone` {
+				if steps := terminated(again).ToCheck; history.DescribeSteps(steps) != `activity "booking.pay" of an earlier execution may not have been undone` {
 					t.Errorf("the next run has %v", steps)
 				}
 				if passOrder("third"); gone(order) {

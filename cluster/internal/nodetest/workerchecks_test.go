@@ -31,7 +31,7 @@ func TestSDKTerminationNamesOnlyOpenSagas(t *testing.T) {
 		p.decideInSagas(`"a":true,"b":false`, stepAction(2, "book", "step=b", "saga=b"))
 		p.next()
 		p.must(p.node.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
-		if got := history.DescribeSteps(w.endsAs(ref, history.Terminated, "").ToCheck); got != `activity "book" was not undone` {
+		if got := history.DescribeSteps(w.endsAs(ref, history.Terminated, "").ToCheck); got != `activity "book" may not have been undone` {
 			p.t.Errorf("it names %s", got)
 		}
 	})
@@ -60,7 +60,7 @@ func TestSDKSuccessComesAtOnceAndItsUndoWaits(t *testing.T) {
 		p.decideIn2(p.turnWith("edition2 1:ok"), refund)
 		p.finish(p.next(), "")
 		p.decideIn2(p.turnWith("edition2 1:ok 2:"), endAction(history.Completed, "1"))
-		if got := history.DescribeSteps(w.endsAs(ref, history.Completed, "1").ToCheck); got != `activity "charge" was not undone` {
+		if got := history.DescribeSteps(w.endsAs(ref, history.Completed, "1").ToCheck); got != `activity "charge" may not have been undone` {
 			p.t.Errorf("it names %s", got)
 		}
 	})

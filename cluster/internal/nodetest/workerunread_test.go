@@ -92,7 +92,7 @@ func TestSDKOutcomeOfACanceledChild(t *testing.T) {
 	}{
 		"without a step":     {line: "canceled"},
 		"with an open step":  {steps: []*dt.OrchestratorAction{stepAction(1, "far", "labels=no=node", "shielded=true")}, line: "unknown", toCheck: `the outcome of sub-orchestration "child" is unknown`},
-		"that is not undone": {tags: map[string]string{"reprise.step": "a"}, line: "canceled", toCheck: `sub-orchestration "child" was not undone`},
+		"that is not undone": {tags: map[string]string{"reprise.step": "a"}, line: "canceled", toCheck: `sub-orchestration "child" may not have been undone`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {

@@ -31,7 +31,7 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 				if err := undo(o); err != nil {
 					return err
 				}
-				return say(o, "undone")
+				return errors.Join(o.Sleep(time.Second), say(o, "undone")) // meanwhile, the loop enters its next section
 			})
 			return failAfter(o, time.Second)
 		}
@@ -79,7 +79,7 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 		}, end: "Completed 1m1s", effects: "canceled+not_begun"},
 		"endless": {
 			code: beside(day, call), end: "Failed 10m31s outcome_unknown+declined",
-			toCheck: "the sale was not undone the critical section over @purse@ann was canceled before it had finished",
+			toCheck: "the sale may not have been undone the critical section over @purse@ann was canceled before it had finished",
 		},
 	})
 }

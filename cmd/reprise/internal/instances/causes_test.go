@@ -52,12 +52,12 @@ func TestCompletedRunShowsItsStepsToCheck(t *testing.T) {
 	if err := json.NewEncoder(&out).Encode(statusJSON(in)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"charge was not undone (#3)\n", " 2 more\n", `"toCheck":[{"step":"charge","taskId":3,"cause":"not-undone"},`} {
+	for _, want := range []string{"charge may not have been undone (#3)\n", " 2 more\n", `"toCheck":[{"step":"charge","taskId":3,"cause":"not-undone"},`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the status lacks %q:\n%s", want, &out)
 		}
 	}
-	if got := briefCause(in); got != "to check: charge was not undone; 2 more" {
+	if got := briefCause(in); got != "to check: charge may not have been undone; 2 more" {
 		t.Errorf("the list says %q", got)
 	}
 }
@@ -73,7 +73,7 @@ func TestStatusShowsWhereToFindAStep(t *testing.T) {
 
 func TestListOfRunsToCheckShowsTheirSteps(t *testing.T) {
 	in := client.Instance{Failure: &history.Failure{Message: "no reason"}, ToCheck: []history.StepToCheck{{Step: "charge", Cause: history.NotUndone}}}
-	for wait, want := range map[string]string{"": "no reason", "check": "to check: charge was not undone"} {
+	for wait, want := range map[string]string{"": "no reason", "check": "to check: charge may not have been undone"} {
 		var out bytes.Buffer
 		if err := printList(&out, []client.Instance{in}, client.Filter{WaitsFor: wait}, false); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("got %q, want %q; %v", &out, want, err)
