@@ -12,7 +12,7 @@ func (w *Plan) RefuseSection() error {
 }
 
 // CheckSections refuses a guarded rewind if a critical section behind the cut would get old answers from its entities,
-// and also call one anew, or repeat a failed step. Others may have changed the entities in between. The plan must have
+// and also call one anew, or run a step again. Others may have changed the entities in between. The plan must have
 // been settled.
 func (w *Plan) CheckSections() error {
 	if w.Guard == nil {
@@ -29,7 +29,7 @@ func (w *Plan) CheckSections() error {
 			stale, fresh = nil, false
 		case w.RunsAgain(d):
 			// A step that outlasts the section belongs to another coroutine.
-			if stale != nil && !d.Skipped && (locked || !d.HasResult() && d.EndedIn() <= stale.CanceledRow) {
+			if stale != nil && !d.Skipped && (locked || d.EndedIn() <= stale.CanceledRow) {
 				return w.RefuseSection()
 			}
 			fresh = fresh || locked && !d.Skipped
