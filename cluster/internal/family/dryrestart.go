@@ -1,6 +1,7 @@
 package family
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -17,7 +18,7 @@ func (ts *Trees) PreviewRestart(ctx context.Context, in leader.Instance, newID b
 	tree, pages := []history.InstanceID{in.Ref.ID}, 0
 	for i := 0; i < len(tree); i++ {
 		req := leader.HistoryRequest{Instance: leader.InstanceRef{Hub: in.Ref.Hub, ID: tree[i]}, Outline: true}
-		acted := map[int32]onceTask{}
+		acted, began := map[int32]onceTask{}, history.ExecutionID("")
 		for more := true; more; more = req.FromEpisode != 0 {
 			if pages++; pages > maxPreviewPages {
 				facts.Incomplete = true
@@ -30,11 +31,18 @@ func (ts *Trees) PreviewRestart(ctx context.Context, in leader.Instance, newID b
 			}
 			for _, e := range page.Events {
 				noteAtMostOnce(acted, e)
+				if b, ok := e.Body.(*history.ExecutionStarted); ok {
+					began = b.ExecutionID
+				}
 				if b, ok := e.Body.(*history.SubOrchestrationInstanceCreated); ok && len(tree) <= maxPreviewPages && !slices.Contains(tree, b.Instance) {
 					tree = append(tree, b.Instance)
 				}
 			}
 			req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
+		}
+		if i > 0 && !facts.Incomplete { // a child runs again from its first execution, and only the last one was read
+			_, err := ts.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: leader.Run(cmp.Or(began, req.Execution))})
+			facts.Incomplete = err != nil
 		}
 		for _, id := range slices.Sorted(maps.Keys(acted)) {
 			facts.AtMostOnce = facts.AtMostOnce.With(acted[id].name)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // twoRounds runs first, and returns the result of second, which gets the input of the next execution.
@@ -89,4 +90,25 @@ func TestCancellationOvertakesASagaThatContinues(t *testing.T) {
 		reprise.Step(o, &s, Stubborn, Undo, "room")
 		return Story.ContinueAsNew(o, 1)
 	}, meanwhile: cancels, end: "Canceled 10s canceled", effects: "room -room"}.run)
+}
+
+func TestRestartPreviewIsIncompleteIfAChildHasContinued(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		loop := reprise.NewOrchestrator[int, none]("loop")
+		reprise.Bind(r, loop, func(o *orch, rounds int) (none, error) {
+			if rounds == 0 {
+				return none{}, nil
+			}
+			return none{}, loop.ContinueAsNew(o, rounds-1)
+		})
+		order := orchestrator(r, "order", func(o *orch, rounds int) (none, error) { return loop.Call(o, rounds) })
+		c := start(t, r)
+		run(t, c, order, "plain", 0)
+		run(t, c, order, "child", 1)
+		run(t, c, loop, "root", 1) // only its last execution runs again
+		for id, want := range map[history.InstanceID]string{"plain": "false", "child": "true", "root": "false"} {
+			get(c.Wait(t.Context(), id))(t)
+			expect(t, string(id), get(c.Preview(t.Context(), id, client.Change{Action: history.Restart}))(t).Incomplete, want)
+		}
+	})
 }
