@@ -52,7 +52,7 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 	if s.calls > 1 {
 		err = r.ofSeveralCalls(err)
 	}
-	return s.withCause(err)
+	return r.withCause(s, err)
 }
 
 // endBlock ends the work of a block whose function has returned err.

@@ -37,8 +37,8 @@ type branch struct {
 	actedLate bool
 	// stepOf is set while it starts a step of that saga.
 	stepOf *Saga
-	// undoes counts the failed sagas that it is undoing. cleansUp also counts its calls of [Saga.Undo].
-	undoes, cleansUp int
+	// undoes counts the failed sagas that it is undoing.
+	undoes int
 	// refusedStep is the error of the last step that a failed saga has refused.
 	refusedStep error
 }

@@ -39,7 +39,6 @@ func (o *Orchestration) newCall(what string) *future {
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
 		b.called, f.hasUndo = true, b.stepOf != nil
-		f.cleanup = b.cleansUp > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
@@ -154,8 +153,7 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 		err = &timeoutError{last.Error(), last}
 	}
 	f.aborted = aborted
-	failedInCleanup := child && aborted && last != nil && last.failure.Type != history.FailureCanceled
-	if f.cleanup && !aborted || failedInCleanup {
+	if child && aborted && last != nil && last.failure.Type != history.FailureCanceled { // its own cleanup has failed
 		f.o.cleanupErrors = append(f.o.cleanupErrors, err)
 	}
 	f.settle(nil, err)
@@ -167,14 +165,13 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 	f.by.named = f.by.named || f.owed && f.check != nil
 }
 
-// noteCleanupError remembers the error of a shielded scope. The code may have joined the cancellation to it.
-func (r *running) noteCleanupError(err error) {
-	if timeout, ok := errors.AsType[*timeoutError](err); ok {
-		err = timeout
-	}
-	if !errors.Is(err, ErrCanceled) {
+// stepError returns the error of a step, and remembers it if the step belongs to a cleanup. It is called where the error is
+// made. The result of a shielded function would not do, because it may pass on the errors of the canceled work.
+func (r *running) stepError(err error, cleanup bool) error {
+	if err != nil && cleanup && r.edition2() {
 		r.cleanupErrors = append(r.cleanupErrors, err)
 	}
+	return err
 }
 
 // hasFailedCleanup reports whether the error of a run includes that of a cleanup. Such a run has failed, even if it was

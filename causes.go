@@ -22,14 +22,14 @@ func (r *running) cancelScope(s *scope, err *CanceledError) {
 }
 
 // withCause returns the error of a scope whose function has returned err.
-func (s *scope) withCause(err error) error {
+func (r *running) withCause(s *scope, err error) error {
 	switch {
 	case s.cause == nil || !errors.Is(searchable(err), ErrCanceled):
 		return err
 	case s.parent != nil && s.parent.err != nil && !s.shielded: // the outer cancellation wins
 		return err
 	case s.parent != nil && s.cause == error(ErrTimeout):
-		return &timeoutError{ErrTimeout.message + ": " + err.Error(), err}
+		return r.stepError(&timeoutError{ErrTimeout.message + ": " + err.Error(), err}, s.cleanup)
 	}
 	return &causedError{err, s.cause}
 }

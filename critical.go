@@ -48,8 +48,9 @@ const MaxLocked = history.MaxLockSet
 // Coroutines that each need a section can take turns with a [Mutex].
 //
 // From edition 2 on, a step that would break these rules waits for the section of another coroutine if the step or the
-// section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then, for up to [FinishLimit]. Until
-// then the step has not started, so the end of its block refuses it.
+// section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then. Steps get their turns in order,
+// and fail once no section has ended for [FinishLimit]. [EnterWithin] replaces that limit with one for the whole wait.
+// A step that waits has not started, so the end of its block refuses it.
 func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ...SectionOption) error {
 	var options sectionOptions
 	for _, opt := range opts {
@@ -61,7 +62,7 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 		}
 	}
 	if err := errors.Join(o.section.checkNesting(), lock.problem(), options.err); err != nil {
-		return fmt.Errorf("enter a critical section over %v: %w", lock, err)
+		return o.stepError(fmt.Errorf("enter a critical section over %v: %w", lock, err), o.scope.cleansUp())
 	}
 	entered := o.newFuture(fmt.Sprintf("critical section over %v", lock), o.scope.whyNoStep(o.branch()))
 	if entered.done {
@@ -136,7 +137,7 @@ type sectionOptions struct {
 	err    error
 }
 
-// EnterWithin limits how long [Critical] waits for the locks. When the time is over,
+// EnterWithin limits how long [Critical] waits for its turn and for the locks. When the time is over,
 // Critical releases the locks that it has and returns [ErrTimeout].
 func EnterWithin(d time.Duration) SectionOption {
 	return func(s *sectionOptions) {
@@ -194,7 +195,7 @@ func (s *Section) leave() {
 		return
 	}
 	s.left = true
-	s.o.section = nil
+	s.o.section, s.o.sectionLeft = nil, s.o.h.Now()
 	s.o.h.ReleaseLock(s.lock)
 }
 

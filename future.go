@@ -189,7 +189,7 @@ type future struct {
 	lost bool
 	// hasUndo is true for a step of a saga. A local one is done before it gets its step and its saga.
 	hasUndo bool
-	// cleanup is true for an undo, and for a shielded call that began after a cancellation.
+	// cleanup is what [scope.cleansUp] said when it began.
 	cleanup bool
 	// These name the call for a person; see [future.askForCheck].
 	check    *check
@@ -216,8 +216,13 @@ func (o *Orchestration) newFuture(what string, refusal *CanceledError) *future {
 		o.h.Refuse()
 		f.canceled, f.aborted = refusal, true
 		f.settle(nil, refusal)
-	} else {
-		o.scope.add(f)
+		return f
+	}
+	o.scope.add(f)
+	if f.cleanup = o.scope.cleansUp(); f.cleanup {
+		for s := o.scope; s.parent.cleansUp(); s = s.parent {
+			s.cleanup = true
+		}
 	}
 	return f
 }
@@ -227,7 +232,7 @@ func (f *future) settle(result history.Payload, err error) {
 		return
 	}
 	f.o.settled++
-	f.done, f.order, f.result, f.err = true, f.o.settled, result, err
+	f.done, f.order, f.result, f.err = true, f.o.settled, result, f.o.stepError(err, f.cleanup && !f.aborted)
 	f.cancel, f.askToEnd, f.call = nil, nil, nil
 	if f.position = f.o.h.Position(); f.message != nil && err == nil {
 		f.position, f.order = f.arrival.Position(), 0

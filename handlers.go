@@ -74,10 +74,11 @@ func (o *Orchestration) handleUpdates(name, what string, out reflect.Type, fn fu
 			o.reply(asked, out, result, failure)
 		})
 	}
-	if o.h.HandleUpdates(name, handle); !o.edition2() {
+	install := func() { o.h.HandleUpdatesUntil(name, o.scope.passedDeadline(), handle) }
+	if install(); !o.edition2() {
 		return
 	}
-	if o.updateHandlers.set(name, o.scope, handle) {
+	if o.updateHandlers.set(name, o.scope, install) {
 		o.scope.handlers = append(o.scope.handlers, func() { o.removeHandler(name) })
 	}
 	if o.scope.whyNoMessage() != nil {
@@ -87,8 +88,8 @@ func (o *Orchestration) handleUpdates(name, what string, out reflect.Type, fn fu
 
 func (o *Orchestration) removeHandler(name string) {
 	o.updateHandlers.remove(name, o.scope)
-	if outer, ok := o.updateHandlers.newest(name); ok {
-		o.h.HandleUpdates(name, outer)
+	if installOuter, ok := o.updateHandlers.newest(name); ok {
+		installOuter()
 	} else {
 		o.h.RemoveHandler(name)
 	}

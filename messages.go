@@ -104,7 +104,8 @@ func lacksData(c Codec, data history.Payload, t reflect.Type) bool {
 
 // TryReceive takes the next event of this name if there is one. It never waits for an event, and no
 // coroutine or update handler runs meanwhile. ok says whether it took one. The errors are those of
-// [Event.Await]. A canceled scope takes nothing; use [Orchestration.Shielded] then.
+// [Event.Await]. A canceled scope takes nothing; use [Orchestration.Shielded] then. Until a deadline has canceled the
+// scope, TryReceive also takes an event that arrived after it.
 //
 // If ok is false and err is nil, the orchestration has got every event of this name that a client has raised with
 // success. That stays true until it waits, so it can end without losing one. It may still call a [Local]
@@ -399,7 +400,7 @@ func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
 	if o.section != nil && o.section.locks(s.Target) {
 		o.awaitOtherSection()
 	}
-	if err := errors.Join(o.maySend(), o.section.checkSignal(s.Target)); err != nil {
+	if err := errors.Join(o.maySend(), o.stepError(o.section.checkSignal(s.Target), o.here().scope.cleansUp())); err != nil {
 		return err
 	}
 	o.h.SignalEntity(s)

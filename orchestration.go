@@ -55,13 +55,13 @@ type running struct {
 	// lastDuty is for the newest message that the code has taken.
 	lastDuty       duty
 	lastTimer      firedTimer
-	updateHandlers scoped[func(*engine.Update)]
+	updateHandlers scoped[func()] // each gives its handler to the engine
 	validators     scoped[engine.ReadOnlyHandler]
 	// lateSuccesses are the calls without an undo that have succeeded after a cancellation of their scope or saga.
 	lateSuccesses []*future
 	// besideUndo are such calls that have succeeded while the orchestrator's own function was undoing a saga.
 	besideUndo []*future
-	// cleanupErrors are those of the calls and scopes that have failed to clean up after a cancellation or a failure.
+	// cleanupErrors are those of the steps that have failed to clean up after a cancellation or a failure.
 	cleanupErrors []error
 	// checks has the steps that a person must check.
 	checks map[*check]moment
@@ -86,6 +86,8 @@ type running struct {
 	section *Section
 	// sectionLine has the coroutines that wait for its end, oldest first.
 	sectionLine []*branch
+	// sectionLeft is when the last section ended.
+	sectionLeft time.Time
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {

@@ -241,13 +241,18 @@ func overdueBefore(futures []*future, winner int) int {
 
 // expiredBefore reports whether a future has a message that arrived after the deadline of an overdue scope.
 func (s *scope) expiredBefore(f *future) bool {
-	if !f.hasUntakenMessage() {
-		return false
+	deadline := s.passedDeadline()
+	return !deadline.IsZero() && f.hasUntakenMessage() && deadline.Before(f.arrival.ArrivedAt())
+}
+
+// passedDeadline returns the earliest deadline of the overdue scopes whose timers are about to cancel s, or the zero time.
+func (s *scope) passedDeadline() (earliest time.Time) {
+	for ; s != nil && !s.isExempt(); s = s.parent {
+		if s.expired != nil && (earliest.IsZero() || s.expired.Before(earliest)) {
+			earliest = *s.expired
+		}
 	}
-	s = s.find(func(s *scope) bool {
-		return s.isExempt() || s.expired != nil && s.expired.Before(f.arrival.ArrivedAt())
-	})
-	return s != nil && !s.isExempt()
+	return earliest
 }
 
 func (f *future) hasUntakenMessage() bool { return f.message != nil && f.err == nil && !f.seen }

@@ -201,7 +201,7 @@ func WithTimeout[T any](o *Orchestration, d time.Duration, f Future[T]) (T, erro
 		v, err := f.outcome()
 		if first == 1 && f.f.aborted {
 			text := fmt.Sprintf("%s: no outcome within %v: %v", f.f.what, d, ErrTimeout)
-			return v, &timeoutError{text, err}
+			return v, o.stepError(&timeoutError{text, err}, f.f.cleanup)
 		}
 		return v, err
 	}

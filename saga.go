@@ -356,10 +356,7 @@ func (s *Saga) beginUndo(o *Orchestration) engine.Undoing {
 
 // undoSteps waits for the steps and undoes them, newest first. It adds those to failed that it cannot undo.
 func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaStep, failed *CompensationError) {
-	if b := o.branch(); o.edition2() {
-		b.cleansUp++
-		defer func() { b.cleansUp-- }()
-	}
+	o.scope.undoes = o.edition2()
 	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {

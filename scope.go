@@ -66,12 +66,7 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 func (o *Orchestration) Shielded(fn func(o *Orchestration) error) error {
 	s := newScope(o.here().scope, o.branch())
 	s.shielded = true
-	cleansUp := o.edition2() && s.inCanceled()
-	err := o.runBlock(s, func() error { return fn(o.in(s)) })
-	if cleansUp && err != nil { // no single call may have that error, as after a timeout
-		o.noteCleanupError(searchable(err))
-	}
-	return err
+	return o.runBlock(s, func() error { return fn(o.in(s)) })
 }
 
 // shielded reports whether o is in a scope of [Orchestration.Shielded].

@@ -19,6 +19,10 @@ type scope struct {
 	section *Section
 
 	shielded, background bool
+	// undoes is set in the shielded scope in which a saga undoes steps.
+	undoes bool
+	// cleanup is true if its timeout is that of a cleanup: the scope around it cleaned up when it or one of its steps began.
+	cleanup bool
 	// continued is set in the outermost scope by ContinueAsNew. Its input would not show what coroutines take later.
 	continued bool
 	// exited is true once its function has returned.
@@ -42,7 +46,7 @@ type scope struct {
 }
 
 func newScope(parent *scope, opener *branch) *scope {
-	s := &scope{parent: parent, born: nextMoment(), opener: opener}
+	s := &scope{parent: parent, born: nextMoment(), opener: opener, cleanup: parent.cleansUp()}
 	s.block = s
 	s.attach()
 	return s
@@ -130,6 +134,11 @@ func (s *scope) inBackgroundOf(block *scope) bool {
 func (s *scope) inCanceled() bool { return s.find(func(s *scope) bool { return s.err != nil }) != nil }
 
 func (s *scope) shield() *scope { return s.find(func(s *scope) bool { return s.shielded }) }
+
+// cleansUp reports whether a step that begins now is cleanup: it is shielded, and follows a cancellation or is part of an undo.
+func (s *scope) cleansUp() bool {
+	return s.shield() != nil && s.find(func(s *scope) bool { return s.err != nil || s.undoes }) != nil
+}
 
 // cancel cancels the futures of the scope and then the scopes inside it, oldest first.
 func (s *scope) cancel(err *CanceledError) {

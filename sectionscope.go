@@ -22,15 +22,12 @@ func (s *Section) run(fn func(*Section) error) error {
 		}
 	}()
 	unfinished := history.StepToCheck{Step: "the " + s.entered.what, TaskID: s.id(), Cause: history.Unfinished}
-	returned := false
-	if !o.scope.inBackground() {
-		release := o.h.KeepForForcedEnd(unfinished)
-		defer func() {
-			if release(); !returned && s.scope.calls > 0 { // it panics
-				o.askForCheck(unfinished, nil)
-			}
-		}()
-	}
+	release, returned := o.h.KeepForForcedEnd(unfinished), false
+	defer func() {
+		if release(); !returned && s.scope.calls > 0 { // it panics
+			o.askForCheck(unfinished, nil)
+		}
+	}()
 	err := o.runBlock(s.scope, func() error { return fn(s) })
 	if returned = true; s.cut && err != nil {
 		o.askForCheck(unfinished, s.scope.err)

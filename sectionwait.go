@@ -26,7 +26,7 @@ func (o *Orchestration) waitsForSection() bool {
 func (o *Orchestration) awaitOtherSection() bool {
 	waits := o.waitsForSection() && o.h.MayWait()
 	if waits {
-		o.here().awaitNoSection(FinishLimit)
+		o.here().awaitNoSection(0)
 	}
 	return waits
 }
@@ -46,30 +46,34 @@ func (o *Orchestration) awaitTurnForSection(options *sectionOptions) error {
 	if !o.waitsForSection() && (o.section != nil || len(o.sectionLine) == 0) || !o.h.MayWait() {
 		return nil
 	}
-	began := o.h.Now()
-	switch inTime := o.awaitNoSection(cmp.Or(options.within, FinishLimit)); {
+	began, cleanup := o.h.Now(), o.scope.cleansUp()
+	switch inTime := o.awaitNoSection(options.within); {
 	case o.scope.err != nil:
 		return o.refuse(o.scope.err, startsStep)
 	case options.within == 0:
 	case inTime:
 		options.within = max(options.within-o.h.Now().Sub(began), time.Nanosecond)
 	default:
-		return fmt.Errorf("another coroutine has not left its critical section within %v: %w", options.within, ErrTimeout)
+		err := fmt.Errorf("another coroutine has not left its critical section within %v: %w", options.within, ErrTimeout)
+		return o.stepError(err, cleanup)
 	}
 	return nil
 }
 
 // awaitNoSection serves coroutines in order, so that a loop of sections shuts none out. It has a limit, because the
-// section may wait for this very code.
-func (o *Orchestration) awaitNoSection(limit time.Duration) (inTime bool) {
+// section may wait for this very code. If within is 0, that is [FinishLimit], and starts again whenever a section ends.
+func (o *Orchestration) awaitNoSection(within time.Duration) (inTime bool) {
 	me := o.branch()
 	o.sectionLine = append(o.sectionLine, me)
 	defer func() { o.sectionLine = slices.DeleteFunc(o.sectionLine, func(b *branch) bool { return b == me }) }()
 	defer me.queue()()
 	defer o.h.SetStopAside()()
-	inTime = true
-	timer := o.h.CreateNamedTimer(history.SectionWaitTimer, o.h.Now().Add(limit), func(*engine.Promise) { inTime = false })
-	o.wait(func() bool { return o.section == nil && o.sectionLine[0] == me || !inTime || o.scope.err != nil })
-	o.h.Cancel(timer, "")
-	return inTime
+	for until := o.h.Now().Add(cmp.Or(within, FinishLimit)); ; until = o.sectionLeft.Add(FinishLimit) {
+		inTime = true
+		timer := o.h.CreateNamedTimer(history.SectionWaitTimer, until, func(*engine.Promise) { inTime = false })
+		o.wait(func() bool { return o.section == nil && o.sectionLine[0] == me || !inTime || o.scope.err != nil })
+		if o.h.Cancel(timer, ""); inTime || within > 0 || !o.sectionLeft.Add(FinishLimit).After(until) {
+			return inTime
+		}
+	}
 }

@@ -37,9 +37,10 @@ type queue struct {
 	undelivered int // how many were given to waits whose callbacks have not run yet
 	// check and handle are for updates. Without check, all are accepted. Without handle,
 	// they wait to be received.
-	check  ReadOnlyHandler
-	handle func(*Update)
-	closed bool // see [Handle.RemoveHandler]
+	check    ReadOnlyHandler
+	handle   func(*Update)
+	closed   bool      // see [Handle.RemoveHandler]
+	deadline time.Time // see [Handle.HandleUpdatesUntil]
 }
 
 // arrival is an event or an update that has arrived.
@@ -105,7 +106,7 @@ func (x *Execution) deliver(q *queue, a arrival) {
 // there is neither.
 func (x *Execution) handOver(q *queue, a arrival) bool {
 	switch {
-	case q.handle != nil && x.updates.handles():
+	case x.goesToHandler(q, a.arrivedAt()):
 		x.settleWith(x.handlerPromise(q), a)
 	case len(q.waiting) > 0:
 		p := q.waiting[0]

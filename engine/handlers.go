@@ -3,12 +3,18 @@ package engine
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
 // handles reports whether updates go to their handlers now.
 func (u *updates) handles() bool { return !u.stopped && u.paused == 0 }
+
+// goesToHandler reports whether the handler of a queue now takes an update that has arrived at that time.
+func (x *Execution) goesToHandler(q *queue, arrived time.Time) bool {
+	return q.handle != nil && x.updates.handles() && (q.deadline.IsZero() || !arrived.After(q.deadline))
+}
 
 // StopHandlers keeps all further updates from their handlers, because the output would not show them. They go to the
 // next execution, or fail at the end.
@@ -80,7 +86,7 @@ func (x *Execution) handleBacklog() {
 	}
 	x.keepUnhandled()
 	for _, a := range slices.Clone(x.updates.arrivals.kept) {
-		if q := x.updateQueue(a.(*Update).Name); q.handle != nil {
+		if q := x.updateQueue(a.(*Update).Name); x.goesToHandler(q, q.arrived[0].arrivedAt()) {
 			x.receive(q, x.handlerPromise(q))
 		}
 	}

@@ -34,5 +34,5 @@ func (x *Execution) mayBeEarly(u *history.UpdateRequested) bool {
 		return false
 	}
 	q := x.updates.arrivals.queues[u.Name]
-	return q == nil || q.handle == nil || !x.updates.handles()
+	return q == nil || !x.goesToHandler(q, x.arrivedAt)
 }

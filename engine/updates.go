@@ -115,12 +115,18 @@ func (h *Handle) ScreenUpdates(name string, screen ReadOnlyHandler) {
 // handle runs on the orchestrator's goroutine, in a later wait. It may make decisions, but
 // must not wait. If it panics before it has replied, the update fails with that panic.
 func (h *Handle) HandleUpdates(name string, handle func(*Update)) {
+	h.HandleUpdatesUntil(name, time.Time{}, handle)
+}
+
+// HandleUpdatesUntil is [Handle.HandleUpdates] for the updates that have arrived by a deadline, unless that is zero. Later
+// ones wait as if there were no handler. A deadline needs edition 2.
+func (h *Handle) HandleUpdatesUntil(name string, deadline time.Time, handle func(*Update)) {
 	if h.checkUse("handle updates"); h.x.unwinding {
 		return
 	}
 	q := h.x.updateQueue(name)
 	h.x.updates.setClosed(name, false)
-	if q.handle = handle; h.x.edition >= 2 {
+	if q.handle, q.deadline = handle, deadline; h.x.edition >= 2 {
 		h.x.handleBacklog()
 		return
 	}
@@ -205,7 +211,7 @@ func (x *Execution) updateRequested(b *history.UpdateRequested, startBytes int) 
 		}
 	}
 	q := x.updateQueue(b.Name)
-	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, at: x.arrivedAt, start: startBytes, waited: q.handle == nil || !x.updates.handles()}
+	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, at: x.arrivedAt, start: startBytes, waited: !x.goesToHandler(q, x.arrivedAt)}
 	x.updates.arrivals.total++
 	x.deliver(q, u)
 }

@@ -77,3 +77,55 @@ func TestCleanupMayReturnTheCancellation(t *testing.T) {
 		},
 	})
 }
+
+// A canceled run fails if a step that began as cleanup has failed, however the code passes that error on.
+func TestOnlyAFailedStepOfTheCleanupFailsACanceledRun(t *testing.T) {
+	type step = func(*orch) error
+	sleep := func(o *orch) error { return o.Sleep(2 * time.Second) } // outlasts the cancellation
+	hang := func(o *orch) error { return errorOf(Unbound.Call(o, "")) }
+	limited := func(fn step) step { return func(o *orch) error { return o.Within(10*time.Second, fn) } }
+	both := func(a, b step) step { return func(o *orch) error { return errors.Join(a(o), b(o)) } }
+	declined := func(o *orch) error { return errorOf(Declining.Call(o, "")) }
+	giveUp := func(o *orch) error { return errorOf(reprise.WithTimeout(o, 10*time.Second, Unbound.Start(o, ""))) }
+	clean := func(o *orch) error { return o.Sleep(0) }
+	inSection := func(fn step) step {
+		return func(o *orch) error {
+			return reprise.Critical(o, reprise.Lock(purse), func(*reprise.Section) error { return fn(o) })
+		}
+	}
+	deposit := reprise.NewOperation[int, none](reprise.NewEntity[int]("purse"), "deposit")
+	stories := map[string]story{}
+	for name, c := range map[string]struct {
+		work, shielded step
+		end            string
+	}{
+		"declined":                {nil, both(sleep, declined), "Failed 12s canceled+declined"},
+		"WithTimeout":             {nil, both(sleep, giveUp), "Failed 12s canceled+timeout"},
+		"Within":                  {nil, both(sleep, limited(hang)), "Failed 12s canceled+timeout"},
+		"an earlier Within":       {nil, limited(both(sleep, hang)), "Failed 10s canceled+timeout"},
+		"a condition":             {sleep, limited(func(o *orch) error { return o.WaitUntil(func() bool { return false }) }), "Failed 11s canceled+timeout"},
+		"a refused call":          {sleep, inSection(func(o *orch) error { return errorOf(deposit.Call(o, purse, 1)) }), "Failed 1s canceled"},
+		"a refused signal":        {sleep, inSection(func(o *orch) error { return deposit.Signal(o, purse, 1) }), "Failed 1s canceled"},
+		"a refused section":       {sleep, inSection(inSection(clean)), "Failed 1s canceled"},
+		"earlier call, declined":  {nil, declined, "Canceled 10s canceled+declined"},
+		"earlier call, given up":  {nil, giveUp, "Canceled 10s canceled+timeout"},
+		"earlier call, in Within": {nil, limited(hang), "Canceled 10s canceled+timeout"},
+		"an error of the code":    {sleep, func(*orch) error { return errors.New("not released") }, "Canceled 1s canceled"},
+		"a timeout of the work": {func(o *orch) error {
+			return errors.Join(o.Within(time.Second/4, func(o *orch) error { return errors.Join(hang(o), o.Shielded(clean)) }), sleep(o))
+		}, clean, "Canceled 1s canceled+timeout"},
+	} {
+		for _, inside := range []bool{false, true} {
+			stories[fmt.Sprint(name, ", joined inside ", inside)] = story{code: func(o *orch) (err error) {
+				if c.work != nil {
+					err = c.work(o)
+				}
+				if !inside {
+					return errors.Join(err, o.Shielded(c.shielded), o.Canceled())
+				}
+				return o.Shielded(func(inner *orch) error { return errors.Join(err, c.shielded(inner), o.Canceled()) })
+			}, meanwhile: cancels, end: c.end}
+		}
+	}
+	tell(t, stories)
+}

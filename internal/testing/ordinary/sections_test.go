@@ -77,6 +77,36 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 			saga.Compensate(o, &err)
 			return o.Sleep(time.Minute)
 		}, end: "Completed 1m1s", effects: "canceled+not_begun"},
+		"in a long line": {code: func(o *orch) error {
+			var all reprise.WaitGroup
+			var failed error
+			for range 8 {
+				all.Go(o, func(o *orch) {
+					err := o.Shielded(func(o *orch) error { return holdPurse(o, 2*time.Minute) })
+					failed = errors.Join(failed, err)
+				})
+			}
+			waited := all.Wait(o)
+			return errors.Join(waited, failed)
+		}, end: "Completed 16m0s"},
+		"with a limit in a line that moves": {code: func(o *orch) error {
+			for _, d := range []time.Duration{2 * time.Minute, 20 * time.Minute} {
+				o.Go(func(o *orch) { _ = o.Shielded(func(o *orch) error { return holdPurse(o, d) }) })
+			}
+			began := o.Now()
+			slept := o.Sleep(time.Second)
+			late := reprise.Critical(o, reprise.Lock(purse), func(*reprise.Section) error { return nil }, reprise.EnterWithin(3*time.Minute))
+			gaveUp := o.Now().Sub(began).Round(time.Second)
+			return errors.Join(slept, say(o, kinds(late), " ", gaveUp), o.Sleep(20*time.Minute))
+		}, end: "Completed 23m1s", effects: "timeout 3m1s"},
+		"behind a section that stays": {code: func(o *orch) error {
+			for _, d := range []time.Duration{2 * time.Minute, 20 * time.Minute} {
+				o.Go(func(o *orch) { _ = o.Shielded(func(o *orch) error { return holdPurse(o, d) }) })
+			}
+			began := o.Now()
+			refused := errors.Join(o.Sleep(time.Second), call(o)) != nil
+			return errors.Join(say(o, refused, " ", o.Now().Sub(began).Round(time.Second)), o.Sleep(11*time.Minute))
+		}, end: "Completed 23m0s", effects: "true 12m0s"},
 		"endless": {
 			code: beside(day, call), end: "Failed 10m31s outcome_unknown+declined",
 			toCheck: "the sale may not have been undone the critical section over @purse@ann was canceled before it had finished",
@@ -132,5 +162,42 @@ func TestRewindRepeatsAStepBesideASection(t *testing.T) {
 		rewindWith(t, c, history.RunAgain, "ship")
 		expect(t, "the run", describe(c, "a"), "Completed, 0 untaken")
 		expect(t, "the balance", p.total(t, c), "-1")
+	})
+}
+
+func TestRewindRedoesNoStepOnAnOldAnswer(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w, p := newOutage(r, asActivity), newPurses(r)
+		order := orchestrator(r, "order", func(o *orch, _ none) (_ none, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err := reprise.Step(o, &saga, w.steps["pay"], w.refund, "A").Await(o); err != nil {
+				return none{}, err
+			}
+			return none{}, errors.Join(reprise.Critical(o, reprise.Lock(purse), func(s *reprise.Section) error {
+				return errors.Join(errorOf(reprise.Do(s, purse, p.Withdraw, 1)), errorOf(reprise.Step(o, &saga, w.steps["ship"], w.refund, "B").Await(o)))
+			}), w.do(o, "mail:1!"))
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		get(c.Wait(t.Context(), "a"))(t)
+		redo := client.Change{Action: history.Rewind, Undone: history.RedoUndone}
+		expect(t, "objections", get(c.Preview(t.Context(), "a", redo))(t).Plan.Objections, "[lock]")
+	})
+}
+
+func TestTerminationNamesASectionInTheBackground(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		newPurses(r)
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			o.Background(func(o *orch) { _ = holdPurse(o, day) })
+			return none{}, o.Sleep(day)
+		})
+		c := start(t, r)
+		h := run(t, c, order, "a", none{})
+		time.Sleep(time.Second) // until it is in the section
+		must(t, h.Terminate(t.Context(), ""))
+		get(c.Wait(t.Context(), "a"))(t)
+		expect(t, "to check", get(c.Status(t.Context(), "a"))(t).ToCheck, "[the critical section over @purse@ann was canceled before it had finished]")
 	})
 }

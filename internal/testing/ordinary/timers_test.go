@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
 )
 
 func TestTimersWhileABlockFinishes(t *testing.T) {
@@ -130,4 +131,47 @@ func TestPassedDeadlineAdmitsOnlyEarlierMessages(t *testing.T) {
 		}
 	}
 	tell(t, stories)
+}
+
+func TestPassedDeadlineKeepsLaterUpdatesFromItsHandler(t *testing.T) {
+	// after takes the update with a handler, ten seconds after the start. An outer handler is set only if it is not nil.
+	after := func(limit time.Duration, outer func(int) (none, error)) func(*orch) error {
+		return func(o *orch) error {
+			deadline, paid := o.Now().Add(limit), false
+			Pay.Check(o, func(int) error { return nil })
+			if err := steps(o, "a"); err != nil {
+				return err
+			}
+			if outer != nil {
+				Pay.Handle(o, outer)
+			}
+			err := o.Within(deadline.Sub(o.Now()), func(o *orch) error {
+				Pay.Handle(o, func(int) (none, error) { paid = true; return none{}, nil })
+				return o.WaitUntil(func() bool { return paid })
+			})
+			return say(o, kinds(err), ", paid ", paid)
+		}
+	}
+	refused := func(t *testing.T, c *client.Client) {
+		if _, err := client.Update(t.Context(), c, "story", Pay, 70); !errors.Is(err, client.ErrRefused) {
+			t.Errorf("the update was not refused: %v", err)
+		}
+	}
+	outer := func(int) (none, error) { return none{}, nil }
+	tell(t, map[string]story{
+		"in time":          {code: after(2*time.Second, nil), meanwhile: pays, end: "Completed 10s", effects: "a , paid true"},
+		"late":             {code: after(time.Second/2, nil), meanwhile: refused, end: "Completed 10s", effects: "a timeout, paid false"},
+		"an outer handler": {code: after(time.Second/2, outer), meanwhile: pays, end: "Completed 10s", effects: "a timeout, paid false"},
+	})
+}
+
+// An empty result would promise that no event is left.
+func TestTryReceiveIgnoresAPassedDeadline(t *testing.T) {
+	simulated(t, story{code: func(o *orch) error {
+		deadline := o.Now().Add(time.Second / 2)
+		return errors.Join(steps(o, "a"), o.Within(deadline.Sub(o.Now()), func(o *orch) error {
+			_, ok, err := Approved.TryReceive(o)
+			return errors.Join(err, say(o, ok))
+		}))
+	}, meanwhile: approves, end: "Completed 10s", effects: "a true"}.run)
 }
