@@ -40,8 +40,9 @@ func TestUndoWaitsForTheSectionOfAnotherCoroutine(t *testing.T) {
 		return story{code: beside(5*time.Second, undo), end: "Failed 10s declined", effects: "undone"}
 	}
 	tell(t, map[string]story{
-		"call":    undone(call),
-		"signal":  undone(func(o *orch) error { return deposit.Signal(o, purse, 1) }),
+		"call": undone(call),
+		// A signal needs no answer, so the undo would race the next section for its locks.
+		"signal":  undone(func(o *orch) error { return errors.Join(deposit.Signal(o, purse, 1), o.Sleep(time.Second)) }),
 		"child":   undone(func(o *orch) error { return errorOf(Story.Call(o, 1)) }),
 		"section": undone(func(o *orch) error { return holdPurse(o, 0) }),
 		"in a coroutine": undone(func(o *orch) (err error) {
