@@ -48,6 +48,7 @@ import (
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/stall"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 	"github.com/reprise-run/reprise/replay"
@@ -312,6 +313,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.goPreflight.Run(n.ctx) })
 	n.warden.Start()
 	n.runner.Start()
+	n.watchStalls()
 	n.directory.Start()
 	return nil
 }
@@ -400,6 +402,9 @@ func (n *Node) connect() {
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.bindingOrchestration, n.bindingEntity)
 	n.goCode.Replays = n.memory.Replays
 	n.goCode.Watch = n.guardedCall
+	if !n.cfg.Dev && idle.Of(n.ctx) == nil { // a breakpoint, or the sleep of a test's node, is no stall
+		n.goCode.Stalls = stall.NewWatch(stall.NodeLimit)
+	}
 	n.gateway, n.calls = n.newGateway(), n.newCalls()
 	n.prepareRollouts()
 	n.prepareWorkers()
@@ -409,8 +414,8 @@ func (n *Node) connect() {
 	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
-		Release: n.releaseName(nil, n.self),
-		Own:     jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
+		Release: n.releaseName(nil, n.self), Stalls: n.goCode.Stalls,
+		Own: jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGraceNow: n.WorkerStopGrace,
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
 		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses, Witnessed: n.directory.Witnessed,

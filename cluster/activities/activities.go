@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/stall"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -95,6 +96,8 @@ type Config struct {
 	MeasureInHub func(hub history.TaskHub, activity string, result leader.ActivityResult)
 	// Isolated reports whether the reason why an attempt waits must not name other task hubs. It may be nil.
 	Isolated func() bool
+	// Stalls says when the node has just woken up, and must begin no attempt. It may be nil.
+	Stalls *stall.Watch
 	// Memory is the budget of the node. The zero value has no limits.
 	Memory memory.Budget
 	// Ctx ends with the node. Tasks counts the goroutines and attempts that run under it.

@@ -23,8 +23,20 @@ func (d *Dispatcher) SetDrained(nodes []peer.NodeID) {
 	d.tellRoom()
 }
 
-// refusesAll reports whether the runner takes no new attempts. Call with mu held.
-func (w *Runner) refusesAll() bool { return w.stopping || w.drained }
+// refusesAll reports whether the runner takes no new attempts. After a stall, a request may be long given up, or come
+// from a leader here that was replaced. One that is still wanted comes again. Call with mu held.
+func (w *Runner) refusesAll() bool { return w.stopping || w.drained || w.cfg.Stalls.CatchingUp() }
+
+// CaughtUp offers the attempts again that the runner has refused after a stall.
+func (w *Runner) CaughtUp() {
+	w.mu.Lock()
+	told := takeNodes(&w.refused)
+	w.mu.Unlock()
+	for who := range told {
+		w.tellRoom(who, "")
+	}
+	w.dispatcher.roomAt(w.cfg.Self, workersScope)
+}
 
 // Unfinished returns how many attempts of each activity run here, and how many results wait to be recorded.
 func (w *Runner) Unfinished() (running map[string]int, results int) {

@@ -2,9 +2,11 @@ package remotecode
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 const methodOperations = peer.Method("entity/operations")
@@ -45,6 +47,9 @@ const usualPieceBytes = 4 << 20
 func (e *Executor) serve(ctx context.Context, method string, body []byte) ([]byte, error) {
 	if method == steps.MethodPiece && len(body) <= usualPieceBytes {
 		return e.host.Serve(ctx, method, body)
+	}
+	if method == steps.MethodEpisode && e.Stalls.CatchingUp() { // it may be long given up, and would run its local activities
+		return nil, fmt.Errorf("%w: node %s has stood still, and is catching up", leader.ErrOverloaded, e.self)
 	}
 	give, err := e.take(body)
 	if err != nil {

@@ -16,6 +16,9 @@ import (
 func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
 	input := inputOfChild(&req)
 	episode, err := inOrder(e.Cluster.Route(runOf(&req)), func(only releases) (history.Episode, error) {
+		if err := e.Stalls.Await(ctx); err != nil { // the leader may have been replaced
+			return history.Episode{}, err
+		}
 		return hereOrElsewhere(e, req.Key, only,
 			func() (history.Episode, error) {
 				e.address(&req, route{node: e.self})

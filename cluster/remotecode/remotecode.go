@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/stall"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -68,6 +69,8 @@ type cluster struct {
 type Executor struct {
 	// Replays has the memory for large requests of other nodes. It may be nil. Set it before [Executor.Serve].
 	Replays *memory.Pool
+	// Stalls says when the node has just woken up, and must begin no turn. It may be nil. Set it before the first call.
+	Stalls *stall.Watch
 	// Watch is set by the node before the first call. It may be nil.
 	Watch watcher
 	// Cluster is set by the node before the first call. The node then also calls [Executor.Run].

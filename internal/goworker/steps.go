@@ -83,6 +83,9 @@ func (h *stepHost) serve(ctx context.Context, conn *tether.Conn, isMain bool, me
 			h.answered(method, body, answer)
 		}
 	}()
+	if err := conn.Check(); err != nil { // the step may have waited for its place
+		return nil, err
+	}
 	return h.Serve(ctx, method, body)
 }
 

@@ -83,7 +83,7 @@ func (w *Worker) serve(ctx context.Context, stream tether.Stream) error {
 	defer w.dropReplays()
 	defer func() {
 		s, ok := stream.(tether.Explained)
-		w.cuts.disconnected(ctx.Err() != nil || ok && s.EndedByNode())
+		w.cuts.disconnected(ctx.Err() != nil || errors.Is(conn.Reason(), tether.ErrStalled) || ok && s.EndedByNode())
 	}()
 	defer w.endMain(conn)
 	h := w.handlers(conn, true)

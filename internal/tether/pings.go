@@ -25,6 +25,21 @@ const (
 // ErrSilent ends a connection whose other side is frozen or cut off.
 var ErrSilent = errors.New("the other side has been silent for some seconds")
 
+// ErrStalled ends a connection of a worker that was frozen itself.
+var ErrStalled = errors.New("this process has stood still for some seconds, so the node may have given up the work that it had sent")
+
+// stallLimit is the shortest silence after which a node gives a connection up.
+const stallLimit = silentIntervals * pingInterval
+
+// Check returns why no work of the connection may begin, or nil. It ends the connection of a worker that has stood
+// still for so long that its node may have done the same: the news of that would come only behind the work.
+func (c *Conn) Check() error {
+	if !c.stalled.Look().IsZero() && !c.silence.allowed.Load() {
+		c.end(ErrStalled)
+	}
+	return c.Reason()
+}
+
 // silence counts the intervals in which nothing has arrived. It reads no clock, so that a process which was frozen
 // itself does not blame the other side.
 type silence struct {
@@ -62,6 +77,9 @@ func (c *Conn) ping() {
 		case <-c.ctx.Done():
 			return
 		case <-ticker.C:
+		}
+		if c.Check() != nil {
+			return
 		}
 		if hearing, _ := c.Hearing(); hearing.Err() == nil && c.silence.intervals.Add(1) > silentIntervals && !c.silence.allowed.Load() {
 			c.end(ErrSilent)

@@ -1,6 +1,7 @@
 package tether
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -56,4 +57,39 @@ func TestOnlySilenceEndsAConnection(t *testing.T) {
 			t.Error("the silence was not noticed")
 		}
 	})
+}
+
+// The node has given the worker up, but the work that it had sent still waits in the socket.
+func TestWorkerThatStoodStillTakesNoWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		stall      time.Duration
+		prepare    func(*Conn)
+		wantsTaken bool
+	}{
+		"short":      {2 * pingInterval, func(*Conn) {}, true},
+		"long":       {time.Minute, func(*Conn) {}, false},
+		"breakpoint": {time.Minute, (*Conn).AllowSilence, true},
+		"node":       {time.Minute, func(c *Conn) { c.Share(new(Room), func() {}) }, true},
+	} {
+		for _, kind := range []reprisev1.WorkFrame_Kind{reprisev1.WorkFrame_NOTE, reprisev1.WorkFrame_CALL} {
+			synctest.Test(t, func(t *testing.T) {
+				a, b := Pipe(t.Context())
+				conn := New(t.Context(), b)
+				c.prepare(conn)
+				go a.Send(&reprisev1.WorkFrames{Frames: []*reprisev1.WorkFrame{{Kind: kind, Method: "pay"}}})
+				time.Sleep(c.stall) // none of its goroutines runs
+				var taken atomic.Bool
+				go conn.Run(Handlers{
+					Notes: map[Method]func([]byte) error{"pay": func([]byte) error { taken.Store(true); return nil }},
+					Calls: map[Method]func(context.Context, []byte) ([]byte, error){
+						"pay": func(context.Context, []byte) ([]byte, error) { taken.Store(true); return nil, nil },
+					},
+				})
+				synctest.Wait()
+				if taken.Load() != c.wantsTaken || (conn.Reason() == nil) != c.wantsTaken {
+					t.Errorf("%s, %s: taken: %t; the connection has ended with %v", name, kind, taken.Load(), conn.Reason())
+				}
+			})
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/stall"
 )
 
 // Stream is one end of the stream. Send and Recv return when it ends.
@@ -57,6 +58,7 @@ type Conn struct {
 	wake   chan struct{} // capacity 1: the queue has a frame
 
 	silence silence
+	stalled *stall.Watch // nil in a node
 
 	mu          sync.Mutex // guards the fields below
 	queue       []*reprisev1.WorkFrame
@@ -70,7 +72,7 @@ type Conn struct {
 // New returns a connection that lasts until ctx is done, at most. It sends and receives only during [Conn.Run].
 func New(ctx context.Context, stream Stream) *Conn {
 	c := &Conn{
-		stream: stream, wake: make(chan struct{}, 1),
+		stream: stream, wake: make(chan struct{}, 1), stalled: stall.NewWatch(stallLimit),
 		waiting: make(map[uint64]chan<- *reprisev1.WorkFrame), serving: make(map[uint64]context.CancelFunc),
 	}
 	c.ctx, c.end = context.WithCancelCause(ctx)
@@ -244,7 +246,7 @@ func (c *Conn) receive(h Handlers, handling *sync.Mutex) error {
 		}
 		handling.Lock()
 		for _, f := range m.GetFrames() {
-			if err == nil && c.ctx.Err() == nil {
+			if err == nil && c.Check() == nil {
 				err = c.handle(h, handlers, f)
 			}
 		}

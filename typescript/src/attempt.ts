@@ -71,10 +71,12 @@ export class Runner {
     this.#options = options;
   }
 
-  async run<T>(instanceId: string, work: (attempt: Attempt) => T | Promise<T>): Promise<T> {
+  /** An attempt that may be stale begins only after the cluster has accepted a heartbeat for it. */
+  async run<T>(instanceId: string, work: (attempt: Attempt) => T | Promise<T>, mayBeStale = false): Promise<T> {
     const { signal } = this.#over;
     let succeeded = false;
     try {
+      if (mayBeStale) await this.#post("heartbeat", "");
       const result = await work(this.#attempt(instanceId));
       succeeded = true;
       await this.#writer.flush();

@@ -5,6 +5,7 @@ import type { Runner } from "./attempt.ts";
 import { type Connection, pause } from "./connection.ts";
 import { asError, AttemptCanceled } from "./errors.ts";
 import { Intake, type Stub } from "./intake.ts";
+import { Stalls } from "./stalls.ts";
 
 type Hello = (request: unknown, metadata: unknown, done: (...answer: unknown[]) => void) => unknown;
 
@@ -33,6 +34,7 @@ export class Session {
   readonly #answers: Answers;
   readonly #runners: Set<Runner>;
   readonly #ended = new AbortController();
+  readonly stalls = new Stalls(this.#ended.signal);
   /** The attempts that have outlived their stream. */
   readonly #orphans = new WeakSet<Runner>();
   #intake: Intake | undefined;

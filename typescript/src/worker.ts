@@ -44,7 +44,8 @@ export class Worker extends TaskHubGrpcWorker {
       }
       const runner = new Runner(this.#connection, envelope, options);
       this.#runners.add(runner);
-      return runner.run(context.orchestrationId, (attempt) => run(attempt, envelope.input as In)).finally(() => this.#runners.delete(runner));
+      const mayBeStale = this.#session?.stalls.catchingUp();
+      return runner.run(context.orchestrationId, (attempt) => run(attempt, envelope.input as In), mayBeStale).finally(() => this.#runners.delete(runner));
     });
     return this;
   }

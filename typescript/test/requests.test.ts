@@ -6,6 +6,7 @@ import { type Attempt, Runner } from "../src/attempt.ts";
 import { Connection, type ConnectionOptions } from "../src/connection.ts";
 import { Client, isOutcomeUnknown, Stream } from "../src/index.ts";
 import { type ActivityOptions, tagsOf } from "../src/options.ts";
+import { Stalls } from "../src/stalls.ts";
 import { Writer } from "../src/writer.ts";
 
 interface Seen {
@@ -209,4 +210,21 @@ test("only an error of the function says that an attempt has not acted", async (
   await assert.rejects(run(nodes(refusal(413, "too-large")), async ({ write }) => void write("s", 1)), isOutcomeUnknown);
   await assert.rejects(run(nodes(), async () => 1n), isOutcomeUnknown);
   await assert.rejects(run(nodes(), () => Promise.reject(new Error("declined"))), (error) => !isOutcomeUnknown(error));
+});
+
+test("after a stall, an attempt begins only if the cluster still wants it", async (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const over = new AbortController();
+  t.after(() => over.abort());
+  const stalls = new Stalls(over.signal);
+  const envelope = { input: null, key: "k", token: "t", attempt: 1, progress: null };
+  let begun = 0;
+  const begin = (cluster: ConnectionOptions) => new Runner(new Connection(cluster), envelope, {}).run("i", () => ++begun, stalls.catchingUp());
+  const unasked = nodes();
+  await begin(unasked);
+  assert.equal(unasked.seen.length, 0);
+  now += 60_000;
+  await assert.rejects(begin(nodes(refusal(410, "gone"))));
+  assert.equal(await begin(nodes()), 2);
 });
