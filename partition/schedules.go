@@ -34,12 +34,16 @@ func childExecution(a Address, r *Record, decision int32, child history.Instance
 }
 
 // TellReopened returns the message by which a run tells its schedule, if it has one, that it was rewound, restarted
-// or forked. It needs [history.EditionLevel].
-func TellReopened(a Address, r *Record) ([]OutboxMessage, error) {
+// or forked. It needs [history.EditionLevel]. before is the record with which the instance had ended; nil if it is new.
+func TellReopened(a Address, r, before *Record) ([]OutboxMessage, error) {
 	if _, ok := r.Schedule(); !ok {
 		return nil, nil
 	}
-	input, err := json.Marshal(schedule.Run{Time: schedule.TimeOf(a.ID, r.Tags), Instance: a.ID})
+	run := schedule.Run{Time: schedule.TimeOf(a.ID, r.Tags), Instance: a.ID}
+	if before != nil && before.Parent != nil {
+		run.Status = before.Status.String()
+	}
+	input, err := json.Marshal(run)
 	if err != nil {
 		return nil, fmt.Errorf("tell the schedule of %s: %w", a, err)
 	}

@@ -173,3 +173,20 @@ func TestReopeningInEdition1(t *testing.T) {
 		}
 	})
 }
+
+func TestRepairOfAnOldRunCorrectsTheCounts(t *testing.T) {
+	for way, want := range map[string][2]int64{"rewind": {12, 0}, "restart": {12, 0}, "copy": {13, 1}} {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := startPayrolls(t, 2, reprise.IfRunning(schedule.Allow))
+				p.at(12, 25)
+				if err := p.reopen(way); err != nil {
+					t.Fatal(err)
+				}
+				if v := p.at(12, 55); [2]int64{v.Started, v.Failed} != want {
+					t.Errorf("%d runs, %d failed; want %v", v.Started, v.Failed, want)
+				}
+			})
+		})
+	}
+}

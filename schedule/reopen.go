@@ -61,7 +61,8 @@ func (st *step) unreserve(id history.InstanceID) (was Run) {
 	return was
 }
 
-// Reopened is called when an orchestration runs for a time that has had its run. r has the time and the instance.
+// Reopened is called when an orchestration runs for a time that has had its run. r has the time and the instance,
+// and the status with which that instance had ended; none if it is new.
 func (s *State) Reopened(env Env, r Run) Effects {
 	if !s.Exists() {
 		return Effects{}
@@ -70,17 +71,27 @@ func (s *State) Reopened(env Env, r Run) Effects {
 		if r.Canceled = st.unreserve(r.Instance).Canceled; r.Canceled { // the first request may have come too early
 			st.effects.Cancel = append(st.effects.Cancel, r.Instance)
 		}
+		st.takeEndBack(r)
 		r.Began, r.Status, r.Cause = st.Now, history.Running.String(), Reopened
-		if i := indexOf(st.Recent, r.Instance); i < 0 {
-			st.Started++
-		} else {
-			if st.Recent[i].failed() {
-				st.Failed--
-			}
-			st.Recent = slices.Delete(st.Recent, i, i+1)
-		}
 		st.Running = append(st.Running, r)
 	})
+}
+
+// takeEndBack makes each instance count once, and as failed only by its last end.
+func (st *step) takeEndBack(r Run) {
+	switch i := indexOf(st.Recent, r.Instance); {
+	case i >= 0:
+		r = st.Recent[i]
+		st.Recent = slices.Delete(st.Recent, i, i+1)
+	case r.Status == "":
+		st.Started++
+		return
+	default:
+		r.Canceled = true // nobody knows any more who has canceled it
+	}
+	if r.failed() && st.Failed > 0 { // it may be a run of an earlier schedule with this name
+		st.Failed--
+	}
 }
 
 // expireReservations ends those that are over, and asks for a wake-up for the others.

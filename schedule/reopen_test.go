@@ -157,3 +157,21 @@ func TestTakenIDIsNotTriedAgain(t *testing.T) {
 		t.Errorf("after %s was taken: %+v", taken, r)
 	}
 }
+
+// The schedule remembers only its last runs.
+func TestCountsAfterAForgottenRunIsReopened(t *testing.T) {
+	for before, want := range map[string][2]int64{"Failed": {0, -1}, "Terminated": {0, -1}, "Completed": {0, 0}, "": {1, 0}} {
+		b, run := failedAtTen(t, Skip)
+		for range maxRecent {
+			b.change(Command{Action: Trigger})
+			b.end(completed)
+		}
+		started, failed := b.s.Started, b.s.Failed
+		run.Status = before
+		b.note(b.s.Reopened(b.env, run))
+		b.end(completed)
+		if got := [2]int64{b.s.Started - started, b.s.Failed - failed}; got != want {
+			t.Errorf("%q: the started and the failed runs change by %v, want %v", before, got, want)
+		}
+	}
+}

@@ -74,7 +74,7 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	if err != nil {
 		return err
 	}
-	if err := ep.lanes.tellReopened(in); err != nil {
+	if err := ep.lanes.tellReopened(in, nil); err != nil {
 		return err
 	}
 	ep.addTail(in, r.fork.Rows...)

@@ -73,13 +73,14 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: fmt.Errorf("%w: %w", ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
+	before := *in.record
 	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard})
 	if errors.Is(err, ErrNotRewindable) {
 		l.answer(q, StartAnswer{}, err)
 		return nil
 	}
 	if err == nil && r.Found != nil && r.Found.Scheduled {
-		err = l.lanes.tellReopened(in)
+		err = l.lanes.tellReopened(in, &before)
 	}
 	if err != nil {
 		return err

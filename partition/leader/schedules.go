@@ -26,8 +26,8 @@ func joinSchedule(s *contract.Scheduled, id history.InstanceID, started *history
 }
 
 // tellReopened sends [partition.TellReopened]. The caller writes the run in the same entry.
-func (ls *lanes) tellReopened(in *loadedInstance) error {
-	told, err := partition.TellReopened(in.addr, in.record)
+func (ls *lanes) tellReopened(in *loadedInstance, before *partition.Record) error {
+	told, err := partition.TellReopened(in.addr, in.record, before)
 	if len(told) == 0 {
 		return err
 	}

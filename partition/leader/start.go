@@ -130,8 +130,9 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if r.Timeout > 0 {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
+	before := in.record
 	l.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, started))
-	if err := l.lanes.tellReopened(in); err != nil {
+	if err := l.lanes.tellReopened(in, before); err != nil {
 		return err
 	}
 	r.noteRestart(l, in)
