@@ -57,7 +57,7 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 		return nil
 	}
 	try := func(c history.Change) (history.Preview, error) { return f.Preview(a.id, c) }
-	first, p, err := safestRewind(try)
+	first, p, err := safestRewind(a.id, try)
 	if err != nil {
 		return err
 	}
@@ -124,13 +124,13 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 }
 
 // safestRewind returns a rewind without choices, and its preview. It is guarded if the cluster can do that.
-func safestRewind(try rewindways.Try) (rewindways.Way, history.Preview, error) {
-	plain := rewindways.Way{Change: history.Change{Action: history.Rewind}}
+func safestRewind(id history.InstanceID, try rewindways.Try) (rewindways.Way, history.Preview, error) {
+	plain := rewindways.Way{Run: id, Change: history.Change{Action: history.Rewind}}
 	p, err := try(plain.Change)
 	if err != nil || p.Plan == nil || p.Plan.Guarded {
 		return plain, p, err
 	}
-	guarded := rewindways.Way{Change: history.Change{Action: history.Rewind, Guard: &history.Guard{}}}
+	guarded := rewindways.Way{Run: id, Change: history.Change{Action: history.Rewind, Guard: &history.Guard{}}}
 	g, err := try(guarded.Change)
 	if err != nil || g.Plan == nil || slices.Contains(g.Plan.Objections, history.ObjectionOldWorker) {
 		return plain.WithoutGuard(g.Plan), p, err

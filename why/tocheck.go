@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // onChecks leads to the histories with the steps to check, and to their dismissal.
@@ -27,7 +28,11 @@ func (a advisor) onChecks(f Facts) (all []Advice) {
 		all = append(all, Advice{"See the steps to check and their inputs", a.about("history")})
 	}
 	until := history.LastListed(f.ToCheck).UTC().Format(time.RFC3339Nano)
-	return append(all, Advice{"When you have dealt with these steps, dismiss them", a.command("checked", id, "--until", until)})
+	dismiss := "When you have dealt with these steps, dismiss them"
+	if slices.ContainsFunc(f.ToCheck, func(s history.StepToCheck) bool { return s.Cause == history.OutcomeUnknown }) {
+		dismiss = rewindways.StopLostText + ". " + dismiss
+	}
+	return append(all, Advice{dismiss, a.command("checked", id, "--until", until)})
 }
 
 // maxChecksBelow is how many sub-orchestrations with steps to check an answer names.

@@ -13,7 +13,7 @@ import (
 
 // risks say what to check before an objection is overruled.
 var risks = map[history.Objection]string{
-	history.ObjectionAtMostOnce:  "Ask the service whether the step has taken effect. Run it again only if it has not",
+	history.ObjectionAtMostOnce:  StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
 	history.ObjectionUnanswered:  "Look at the entity first. Send the call again only if the entity has not run it, and will not",
 	history.ObjectionChildGone:   "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 	history.ObjectionCanceled:    UncancelsText,
@@ -22,6 +22,15 @@ var risks = map[history.Objection]string{
 	history.ObjectionLaterRun:    "Check first that no other run of its schedule has done its work since, as one that uses the last result does",
 	history.ObjectionUnguarded:   "Without a guard, check first that no step would act twice",
 }
+
+// StopLostText comes before a look at a step with an unknown outcome.
+const StopLostText = "If the step's worker or node was lost, make sure first that this process is stopped: one that only hangs can still act"
+
+// These go with [history.KeepFailure] for steps that must run at most once.
+const (
+	keepsFailureText = "If the step has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand"
+	keepsSomeText    = "To run one of these steps again, leave it out, and add --allow-repeats"
+)
 
 // upgradeText says which upgrade a guard needs, or "". refused is the plan of the guarded rewind.
 func upgradeText(refused *history.Plan) string {

@@ -13,6 +13,8 @@ type Way struct {
 	// Texts say when to choose it, and what it may repeat. They are sentences without the last full stop.
 	Texts  []string
 	Change history.Change
+	// Run is the orchestration to rewind. Only its own steps can be chosen by number.
+	Run history.InstanceID
 	// Plan is that of Change, if it was read.
 	Plan *history.Plan
 }
@@ -134,12 +136,52 @@ func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 	}
 	if upgrade != "" {
 		w = w.with(upgrade)
+	} else {
+		all = w.keepingFailures(p)
 	}
 	for _, o := range p.Objections {
 		w = w.with(risks[o])
 	}
 	w.Change.Undone = choice.AllowRepeats()
+	return slices.Insert(all, 0, w)
+}
+
+// keepingFailures returns the way, if any, that repeats none of the steps which must run at most once.
+func (w Way) keepingFailures(p *history.Plan) []Way {
+	var more []history.Decision
+	for _, s := range p.Steps {
+		if s.Reason != history.ReasonAtMostOnce {
+			continue
+		}
+		d := history.Decision{Choice: history.KeepFailure, Step: w.choiceOf(p, s)}
+		if !w.Change.Guard.Has(d.Choice, d.Step) && !slices.Contains(more, d) {
+			more = append(more, d)
+		}
+	}
+	if len(more) == 0 || len(more) > maxDecisions {
+		return nil
+	}
+	w = w.with(keepsFailureText)
+	if w.Change.Guard = w.Change.Guard.With(more...); len(more) > 1 {
+		w = w.with(keepsSomeText)
+	}
 	return []Way{w}
+}
+
+// choiceOf returns the number of a step, or of the child that has it, because its name may also stand for other calls.
+// It returns the name if the plan lacks that child.
+func (w Way) choiceOf(p *history.Plan, s history.PlannedStep) string {
+	for at, left := s, len(p.Steps); left > 0; left-- {
+		if at.Instance == w.Run {
+			return strconv.Itoa(int(at.Number))
+		}
+		i := slices.IndexFunc(p.Steps, func(o history.PlannedStep) bool { return o.Kind == history.StepChild && o.Target == at.Instance })
+		if i < 0 {
+			break
+		}
+		at = p.Steps[i]
+	}
+	return s.Name
 }
 
 // maxFroms bounds the points that are offered, because each needs a preview.

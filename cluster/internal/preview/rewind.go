@@ -92,6 +92,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	if again.Objection == history.ObjectionOverlap { // it comes last, because a job waits until it is over
 		t.refuse(again.Refusal, again.Objection)
 	}
+	t.noteUnnamed()
 	p := t.out
 	if root.Rewind.Plan != nil { // a leader of release 0.5 makes none
 		p.Plan = &t.plan.Plan
@@ -121,13 +122,54 @@ type rewoundTree struct {
 	// These count children by what happens to them.
 	running, purged, refused int
 	firstRefusal             string
+	// named has the codes of the refusal's text if that advises to allow repeats. unnamed counts what it has left out.
+	named   []history.Objection
+	unnamed int
 }
 
-// refuse adds objections to the whole rewind. The text of the first is shown.
+// maxNamed is how many objections of one kind a refusal names.
+const maxNamed = 2
+
+// refuse adds objections to the whole rewind. The text of the first is shown. If that advises to allow repeats, so are
+// those of the others that this would overrule.
 func (t *rewoundTree) refuse(text string, codes ...history.Objection) {
 	t.plan.object(codes...)
-	if t.out.Refusal == "" {
-		t.out.Refusal, t.out.Found.Refusal = Sentences(text), strings.TrimPrefix(text, notRewindable)
+	overruled := slices.DeleteFunc(slices.Clone(codes), func(o history.Objection) bool { return !o.Overrulable() })
+	switch {
+	case t.out.Refusal == "":
+		t.out.Refusal, t.out.Found.Refusal, t.named = Sentences(text), strings.TrimPrefix(text, notRewindable), overruled
+	case len(t.named) == 0 || len(overruled) == 0:
+	case slices.ContainsFunc(overruled, t.hasRoomFor):
+		t.named = append(t.named, overruled...)
+		t.extendRefusal("besides, " + strings.TrimPrefix(text, notRewindable))
+	default:
+		t.unnamed++
+	}
+}
+
+func (t *rewoundTree) hasRoomFor(code history.Objection) bool {
+	count := 0
+	for _, o := range t.named {
+		if o == code {
+			count++
+		}
+	}
+	return count < maxNamed
+}
+
+func (t *rewoundTree) extendRefusal(text string) {
+	t.out.Refusal += " " + Sentences(text)
+	t.out.Found.Refusal += "; " + text
+}
+
+// noteUnnamed warns if allowing repeats would overrule more than the refusal names.
+func (t *rewoundTree) noteUnnamed() {
+	const advice = "; see first what would run, with --allow-repeats --dry-run"
+	switch {
+	case t.unnamed > 0:
+		t.extendRefusal(fmt.Sprintf("the flag also overrules %d more of its sub-orchestrations", t.unnamed) + advice)
+	case len(t.named) > 0 && t.sum.MoreChildren > 0:
+		t.extendRefusal("the flag also applies to sub-orchestrations that were not read" + advice)
 	}
 }
 
@@ -163,7 +205,7 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 		return err
 	}
 	if f.Obstacle != "" {
-		t.refuse(f.Obstacle)
+		t.refuse(f.Obstacle, objectionsOf(f.Rewind)...)
 	}
 	t.addRewound(f, false)
 	return nil
@@ -310,7 +352,8 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastReq
 		t.events += f.Instance.HistoryEvents
 		t.addRefused(id, cmp.Or(displaced, f.Obstacle))
 		return nil
-	case f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats():
+	}
+	if f.Rewind.Uncancels && !req.Child.Canceled && !t.choice.AllowsRepeats() && !slices.Contains(objectionsOf(f.Rewind), history.ObjectionCanceled) {
 		t.refuse(fmt.Sprintf("its sub-orchestration %q was canceled, and would forget that and do the rest of its work; "+
 			"leave it as it is with --keep-failure, or add --allow-repeats to take the cancellation back", id), history.ObjectionCanceled)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -117,4 +118,29 @@ func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
 			t.Errorf("%+v, %v", p, err)
 		}
 	})
+}
+
+func TestRefusalNamesAllThatRepeatsWouldOverrule(t *testing.T) {
+	objecting := func(id history.InstanceID, code history.Objection, children ...history.InstanceID) leader.Forecast {
+		f := failed(id, history.Plan{Objections: []history.Objection{code}}, children...)
+		f.Obstacle = notRewindable + string(code) + " in " + string(id)
+		return f
+	}
+	root := objecting("root", history.ObjectionStreams, "a", "b", "c", "d", "e", "f", "g")
+	p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(_ context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+		if req.Instance.ID == "g" {
+			return objecting("g", history.ObjectionUnanswered), nil
+		}
+		f := objecting(req.Instance.ID, history.ObjectionAtMostOnce)
+		f.Rewind.Uncancels = req.Instance.ID == "a"
+		return f, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"streams in root", "at-most-once in a", `"a" was canceled`, "at-most-once in b", "unanswered in g", "4 more"} {
+		if !strings.Contains(p.Found.Refusal, want) || !strings.Contains(p.Refusal, want[1:]) {
+			t.Errorf("%q is missing in %q", want, p.Found.Refusal)
+		}
+	}
 }

@@ -196,7 +196,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 		}
 		return p, err
 	}
-	given, refused := rewindways.Way{Change: r.change}, rewindways.Refused(preview)
+	given, refused := rewindways.Way{Run: id, Change: r.change}, rewindways.Refused(preview)
 	var ways []rewindways.Way
 	var err error
 	if slices.Contains(plan.Objections, history.ObjectionFrom) || !refused && rewindways.FailsAgain(plan) {
