@@ -103,6 +103,9 @@ type Undo[In, Out any] struct {
 // attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
 // that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 //
+// A sub-orchestration that was canceled, or has failed with an unknown outcome, is undone, too. That holds even if it
+// has done nothing, or if its own saga has already undone its steps. So its undo must not simply subtract.
+//
 // A step whose input cannot be decoded is not undone. A step whose output is too large is.
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
 	if refused := s.refusal(o); refused != nil {
@@ -140,6 +143,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 // names it in errors, and in the status of a run that is terminated before that.
 //
 // Prefer [Step] for the undo of a call: it also knows whether the call may have acted, and lets a rewind redo it.
+// The plan of a rewind shows what as work to restore by hand, so name the effect: "gift card payment".
 func (s *Saga) OnFailure(o *Orchestration, what string, undo func(o *Orchestration) error) {
 	s.o = o
 	s.Add(what, undo)

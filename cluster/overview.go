@@ -43,7 +43,12 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	for i := range o.Troubles {
 		n.troubleWithWorkers(hub, &o.Troubles[i])
 	}
-	err = route.InParallel(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
+	err = route.InParallel(len(o.Troubles), func(i int) error {
+		if err := n.checkFilter(ctx, hub, &o.Troubles[i]); err != nil {
+			return err
+		}
+		return n.addHolder(ctx, hub, &o.Troubles[i])
+	})
 	if err != nil {
 		return history.Overview{}, err
 	}
@@ -61,6 +66,21 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	o.Troubles = append(o.Troubles, rollout.Troubles(n.layouts.Hub(hub).Canary, n.connectedReleases(hub))...)
 	partition.SortTroubles(o.Troubles)
 	return o, err
+}
+
+// checkFilter counts what the filter of a group of failures selects. It also matches wrapped errors and later lines,
+// which the findings lack. The count is bounded: a group is only exact if the sample has all failures of its orchestrator.
+func (n *Node) checkFilter(ctx context.Context, hub history.TaskHub, t *history.Trouble) error {
+	if !t.Exact || t.Filter.Failure == "" {
+		return nil
+	}
+	counts, err := n.CountInstances(ctx, CountQuery{Hub: hub, Filter: t.Filter})
+	var selected int64
+	for _, count := range counts.Groups {
+		selected += count
+	}
+	t.Exact = selected == t.Count && !counts.Incomplete
+	return err
 }
 
 // overviewKeys is how many keys of all queues an overview reads, and maxOverviewKeys how many of one.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // objectionTexts say why a rewind is refused. The cluster's own sentences name the flags of the command.
@@ -15,6 +16,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionKeepOnly:    "A saga has undone steps, or may have, and this rewind cannot redo them. Restore their effects by hand, and keep them.",
 	history.ObjectionAtMostOnce:  "A step that must run at most once may have acted. Ask its service before you allow repeats.",
 	history.ObjectionUnanswered:  "An entity has not answered a call, and may still carry it out. Wait for that, or take the operation back before you allow repeats.",
+	history.ObjectionTakenID:     "A sub-orchestration was not started, because another run has its ID. It would get the outcome of that run, whose input may differ.",
 	history.ObjectionChildGone:   "A sub-orchestration was purged. It would start from the beginning, and repeat all that it has done.",
 	history.ObjectionCanceled:    "A run that was canceled would forget that, and do the rest of its work. Allow repeats only if you want that.",
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
@@ -48,7 +50,7 @@ func refusalOf(p history.Preview) string {
 		all = append(all, objectionTexts[o])
 	}
 	if len(p.Undone) > 0 {
-		all = append(all, fmt.Sprintf("Undone: %s.", history.UndoneText(p.Undone)))
+		all = append(all, fmt.Sprintf("Undone: %s.", stepnames.Undone(p.Undone)))
 	}
 	return strings.Join(all, " ")
 }

@@ -65,7 +65,7 @@ func (r planRow) PlanText() string { return rewindways.StepText(r.PlannedStep, r
 
 // Tone returns the class for the colour and the shape of the step's fate.
 func (r planRow) Tone() string {
-	if r.Reason == history.ReasonSameInput { // it may act twice, and nobody would be asked
+	if r.Reason == history.ReasonSameInput || r.Reason == history.ReasonRestored { // it may go wrong, and nobody would be asked
 		return "warning"
 	}
 	return map[history.StepFate]string{history.FateRun: "running", history.FateDecide: "warning"}[r.Fate]

@@ -51,7 +51,7 @@ const (
 // PlannedStep is a line of a [Plan]. All tries of an activity are one step.
 type PlannedStep struct {
 	Instance InstanceID `json:"instanceId"`
-	// Number is the ID that its first decision had before the rewind; [NoID] for a new step.
+	// Number is the ID that its first decision had before the rewind; [NoID] for a new step, and for [StepUndo].
 	Number int32    `json:"number"`
 	Kind   StepKind `json:"kind"`
 	// Name is the one that a [Decision] needs. Target is the child or the receiver.
@@ -92,6 +92,9 @@ const (
 	StepMessage  StepKind = "message" // an event, a signal, or a start that is not awaited
 	StepWait     StepKind = "wait"    // a timer
 	StepReply    StepKind = "reply"   // to an update; its result or its error stands for the input
+	// StepUndo stands for what an undo has taken back, if the line of no step says that. For example, nobody knows which
+	// steps a function of Saga.OnFailure has undone. The steps of the undo follow it.
+	StepUndo StepKind = "undo"
 )
 
 // StepOutcome says what had become of a step before the rewind.
@@ -130,6 +133,7 @@ const (
 	ReasonAwaited       StepReason = "awaited"    // a child that has not ended
 	ReasonStaysFailed   StepReason = "stays-failed"
 	ReasonReplaced      StepReason = "replaced" // a child that stays failed, because another run has its ID
+	ReasonAdopted       StepReason = "adopted"  // a child that was not started gets the outcome of the run that has its ID
 	ReasonStaysExpired  StepReason = "stays-expired"
 	ReasonStaysUndone   StepReason = "stays-undone"   // the code knows that
 	ReasonRestored      StepReason = "restored"       // by hand; see [KeepUndone]
@@ -155,6 +159,7 @@ const (
 	ReasonAtMostOnce StepReason = "at-most-once" // it may have acted, and has no key
 	ReasonUnanswered StepReason = "unanswered"   // the entity may still carry it out
 	ReasonChildGone  StepReason = "child-gone"   // it would start from the beginning
+	ReasonTakenID    StepReason = "taken-id"     // it would get the outcome of another run
 )
 
 // Objection says why a rewind or a fork is refused.
@@ -171,6 +176,7 @@ const (
 	ObjectionAtMostOnce  Objection = "at-most-once"
 	ObjectionUnanswered  Objection = "unanswered"
 	ObjectionChildGone   Objection = "child-gone"
+	ObjectionTakenID     Objection = "taken-id"    // a child was not started, and the run that has its ID would stand in for it
 	ObjectionCanceled    Objection = "canceled"    // the run was canceled before it failed, and would forget that
 	ObjectionInterrupted Objection = "interrupted" // the run was ended before its code went on from the last rewind
 	ObjectionStreams     Objection = "streams"     // streams would get their items again
@@ -183,7 +189,7 @@ const (
 // Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
 func (o Objection) Overrulable() bool {
 	switch o {
-	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
+	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionTakenID, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
 		return true
 	}
 	return false

@@ -35,8 +35,11 @@ func (s PlannedStep) PlanText() string {
 	if s.Kind == StepReply {
 		text = cmp.Or(replyTexts[s.Reason], text)
 	}
-	if s.Before == WasMaybeUndone && s.Reason == ReasonUndone {
+	switch {
+	case s.Before == WasMaybeUndone && s.Reason == ReasonUndone:
 		text = "needs your decision: a saga may have undone it"
+	case s.Kind == StepUndo && s.Reason == ReasonRestored:
+		text = "restore by hand what its undo has taken back"
 	}
 	if s.Awaits != nil {
 		text += fmt.Sprintf(", but waits for #%d", *s.Awaits)
@@ -56,6 +59,7 @@ var reasonTexts = map[StepReason]string{
 	ReasonAwaited:       "still runs, and is awaited again",
 	ReasonStaysFailed:   "stays failed",
 	ReasonReplaced:      "stays failed: another run has its ID",
+	ReasonAdopted:       "gets the outcome of another run that has its ID",
 	ReasonStaysExpired:  "stays expired",
 	ReasonStaysUndone:   "stays undone",
 	ReasonRestored:      "keeps its result; restore its effect by hand",
@@ -74,5 +78,6 @@ var reasonTexts = map[StepReason]string{
 	ReasonUndone:     "needs your decision: a saga has undone it",
 	ReasonAtMostOnce: "needs your decision: it must run at most once",
 	ReasonUnanswered: "needs your decision: the entity has not answered",
+	ReasonTakenID:    "needs your decision: another run has its ID",
 	ReasonChildGone:  "needs your decision: it was purged, and would start from the beginning",
 }

@@ -154,3 +154,13 @@ func SkipsEvent(decision Body) (event EventNumber, reason string, ok bool) {
 	n, err := strconv.Atoi(number)
 	return EventNumber(n - 1), reason, ok && err == nil
 }
+
+// CountUntakenEvents returns how many events of a list still waited for the code. It leaves out updates.
+func CountUntakenEvents(all []Untaken) (n int) {
+	for _, u := range all {
+		if !u.Update && !u.Replaced && u.Skipped == "" {
+			n += int(max(u.More, 1))
+		}
+	}
+	return n
+}

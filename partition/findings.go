@@ -113,6 +113,8 @@ func SortTroubles(all []history.Trouble) {
 func (f *Findings) qualify(t *history.Trouble) {
 	t.AtLeast = t.AtLeast || f.Partial
 	switch {
+	case t.Filter.Failure != "":
+		t.Exact = t.Exact && !t.AtLeast
 	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock || t.Kind == history.TroubleHeld:
 		t.AtLeast = t.AtLeast || f.Unchecked > 0
 		t.Exact = !t.AtLeast && t.Count == f.Waits[t.Filter.WaitsFor]

@@ -54,11 +54,20 @@ type WantedChild struct {
 	MustExist bool `msgpack:",omitempty"`
 	// Canceled is set if its parent has asked it to end.
 	Canceled bool `msgpack:",omitempty"`
+	// TakenIn is set in a guarded rewind if it has failed because an ID was taken. That execution of the parent has got
+	// the failure, for the decision TakenTask.
+	TakenIn   history.ExecutionID `msgpack:",omitempty"`
+	TakenTask int32               `msgpack:",omitempty"`
 }
 
 // Is reports whether the instance that has the child's ID now is that child.
 func (c WantedChild) Is(r *Record) bool {
 	return IsWantedAgain(r, &history.ExecutionStarted{Name: c.Name, Parent: &history.ParentInstance{Instance: c.Parent}})
+}
+
+// WasKeptOutBy reports whether the child never began because of the run that has its ID. parent is that of this run.
+func (c WantedChild) WasKeptOutBy(parent *history.ParentInstance) bool {
+	return c.TakenIn != "" && parent != nil && (parent.Execution != c.TakenIn || parent.TaskID != c.TakenTask)
 }
 
 // ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
@@ -83,7 +92,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
-	ran, canceled := w.Past.ChildrenThatRan(), w.Past.CanceledChildren()
+	ran, canceled, taken := w.Past.ChildrenThatRan(), w.Past.CanceledChildren(), w.TakenIDs()
 	for _, d := range w.Past.InDecidedOrder() {
 		if d.Skipped || d.Void && d.Undo != nil || refusedCall(r, d.Event) != nil {
 			continue
@@ -104,8 +113,12 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 		case *history.SubOrchestrationInstanceCreated:
 			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
-				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
-					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance], Canceled: canceled[b.Instance]})
+				c := WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
+					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance], Canceled: canceled[b.Instance]}
+				if last := taken[b.Instance]; last != nil && w.Guard != nil {
+					c.TakenIn, c.TakenTask = last.EndedUnder, last.ID
+				}
+				f.Children = append(f.Children, c)
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 				all = append(all, Advice{"If the timer is the time limit for an update, send that", a.on(c)[0].Command})
 			}
 		}
-		return all
+		return a.withUnlock(all, facts)
 	}
 	var doubts, remedies []Advice
 	for _, l := range t.inCycle() {
@@ -256,6 +256,19 @@ func (a advisor) onEndsProcess(c history.Cause) []Advice {
 		giveUp = Advice{"Or let its next operation fail, so that the others can run", a.failOperation()}
 	}
 	return []Advice{{Text: repair}, {"If the cause is gone, wait for its next try, or have that now", a.about("retry")}, giveUp}
+}
+
+// withUnlock puts the end of a lock before the advice to purge an entity, because a locked one refuses that.
+func (a advisor) withUnlock(all []Advice, f Facts) []Advice {
+	purge := slices.IndexFunc(all, func(one Advice) bool { return slices.Equal(one.Command, a.about("purge")) })
+	lock := slices.IndexFunc(f.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForUnlock })
+	if purge < 0 || lock < 0 {
+		return all
+	}
+	holder := advisor{a.hub, history.InstanceID(f.Causes[lock].Target)}
+	return slices.Replace(all, purge, purge+1,
+		Advice{fmt.Sprintf("Or delete the state, if nobody needs it. First end %s, whose lock prevents that", holder.id), holder.about("cancel")},
+		Advice{"When no run holds the lock, delete the state. The operations that wait then begin with the zero value", a.about("purge")})
 }
 
 // failOperation returns the command that lets the next operation of an entity fail.

@@ -209,3 +209,17 @@ func TestAdviceForTypos(t *testing.T) {
 		}
 	}
 }
+
+func TestALockComesBeforeAPurge(t *testing.T) {
+	for _, code := range []string{"unknown-field", ""} {
+		entity := waits("unlock:a")
+		entity.Causes = append(entity.Causes, history.Cause{Kind: history.WaitsForCode, State: history.CodeStateMismatch, Code: code})
+		w := world{"a": waits("entity:@stock@x"), "@stock@x": entity}
+		for id := range w {
+			a, err := Explain("default", id, w.look)
+			if n := len(a.Advice); err != nil || n < 2 || fmt.Sprint(a.Advice[n-2].Command, a.Advice[n-1].Command) != "[reprise cancel a] [reprise purge @stock@x]" {
+				t.Errorf("%s, %q: %v, %v", id, code, a.Advice, err)
+			}
+		}
+	}
+}

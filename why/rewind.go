@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // onFailed answers for an orchestration that has failed.
@@ -119,7 +120,17 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	for i := range ways {
 		ways[i].Texts = slices.Insert(ways[i].Texts, 0, cmp.Or(codeRepair(f), repair))
 	}
-	answer.Advice = append(answer.Advice, a.onWays(append(ways, others...))...)
+	var undos []rewindways.Way // an undo that has failed leaves an effect in force, so it comes first
+	others = slices.DeleteFunc(others, func(w rewindways.Way) bool {
+		finishes := slices.ContainsFunc(p.Plan.Steps, func(s history.PlannedStep) bool {
+			return s.Instance == a.id && s.Reason == history.ReasonUndoForgotten && fmt.Sprint(s.Number) == w.Change.Guard.From
+		})
+		if finishes {
+			undos = append(undos, w)
+		}
+		return finishes
+	})
+	answer.Advice = append(answer.Advice, a.onWays(slices.Concat(undos, ways, others))...)
 	return nil
 }
 
@@ -193,7 +204,7 @@ func aboutUndone(steps []history.UndoneStep) []string {
 	if len(steps) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("A saga has run the undo of %s.", history.UndoneText(steps))}
+	return []string{fmt.Sprintf("A saga has run the undo of %s.", stepnames.Undone(steps))}
 }
 
 // aboutPlan says what the table of a plan does not.

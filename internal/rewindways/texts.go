@@ -15,6 +15,7 @@ import (
 var risks = map[history.Objection]string{
 	history.ObjectionAtMostOnce:  StopLostText + ". Ask the service whether the step has taken effect. Run it again only if it has not",
 	history.ObjectionUnanswered:  "Look at the entity first. Send the call again only if the entity has not run it, and will not",
+	history.ObjectionTakenID:     "The run that has the ID stands in for the sub-orchestration. Check first that it does the same work, or else purge it",
 	history.ObjectionChildGone:   "The purged sub-orchestration runs all its steps again. Check first that this does no harm",
 	history.ObjectionCanceled:    UncancelsText,
 	history.ObjectionInterrupted: "Steps from before the last rewind may run twice. Check first that this does no harm",
@@ -75,6 +76,9 @@ func NoInputText(s history.PlannedStep) string {
 func fromText(s history.PlannedStep) string {
 	if s.Kind == history.StepWait {
 		return fmt.Sprintf("Go back to the expired wait #%d, which gets its whole time again", s.Number)
+	}
+	if s.Reason == history.ReasonUndoForgotten {
+		return fmt.Sprintf("To finish the undo, repair the cause and go back to #%d, %q", s.Number, s.Name)
 	}
 	return fmt.Sprintf("If the failure of #%d, %q, has led to the error, go back to that step", s.Number, s.Name)
 }
@@ -142,6 +146,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionKeepOnly:    "steps that may have been undone cannot be redone",
 	history.ObjectionAtMostOnce:  "a step that must run at most once may have acted",
 	history.ObjectionUnanswered:  "an entity has not answered a call, and may still carry it out",
+	history.ObjectionTakenID:     "a sub-orchestration would get the outcome of another run that has its ID",
 	history.ObjectionChildGone:   "a purged sub-orchestration would start from the beginning",
 	history.ObjectionCanceled:    "a run that was canceled would forget that, and do the rest of its work",
 	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",

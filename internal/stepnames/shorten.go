@@ -8,7 +8,7 @@ import (
 )
 
 // Shorten leaves at most [history.MaxPlannedSteps] in a plan. The first step of each name and reason stays, because
-// decisions go by name. Then come the steps that run, those to be claimed, and the newest of the run itself.
+// decisions go by name. Then come the steps that run or must be restored, those to be claimed, and the newest of the run itself.
 func Shorten(p *history.Plan) {
 	all := p.Steps
 	if len(all) <= history.MaxPlannedSteps {
@@ -22,11 +22,11 @@ func Shorten(p *history.Plan) {
 	for i, s := range all {
 		isPoint := p.From != nil && s.Number == *p.From && s.Instance == all[0].Instance
 		switch g := (group{s.Name, s.Reason}); {
-		case (s.Fate != history.FateKeep || s.MayBeFrom) && !seen[g], isPoint:
+		case (s.Fate != history.FateKeep || s.MayBeFrom || s.Reason == history.ReasonRestored) && !seen[g], isPoint:
 			seen[g] = true
 		case s.Reason == history.ReasonUnclaimed:
 			rank[i] = 2
-		case s.Fate != history.FateKeep:
+		case s.Fate != history.FateKeep, s.Reason == history.ReasonRestored:
 			rank[i] = 1
 		case s.Instance != all[0].Instance:
 			rank[i] = 3 + len(all)

@@ -35,12 +35,6 @@ func Purge(f PurgeFacts) history.Preview {
 
 // ofUntaken counts the events that are deleted with a run.
 func (s *consequences) ofUntaken(all []history.Untaken) {
-	n := 0
-	for _, u := range all {
-		if !u.Update && !u.Replaced && u.Skipped == "" {
-			n += int(max(u.More, 1))
-		}
-	}
-	s.count(n, "1 event that its code has not taken is deleted, with its data. No run gets it.",
+	s.count(history.CountUntakenEvents(all), "1 event that its code has not taken is deleted, with its data. No run gets it.",
 		"%d events that its code has not taken are deleted, with their data. No run gets them.")
 }

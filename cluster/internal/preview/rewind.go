@@ -320,8 +320,14 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 		t.addRefused(id, "another instance has its ID")
 	case err != nil:
 		return err
+	case req.Child.WasKeptOutBy(f.Instance.Parent) && !t.choice.AllowsRepeats():
+		t.plan.correct(id, history.FateDecide, history.ReasonTakenID)
+		t.refuse(fmt.Sprintf("its sub-orchestration %q was not started because another run has that ID, and it would get the outcome of that run, "+
+			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionTakenID)
 	case leader.RewoundWithParent(f.Instance.Status):
 		return t.addFailedChild(ctx, req, f)
+	case req.Child.WasKeptOutBy(f.Instance.Parent):
+		t.plan.correct(id, history.FateKeep, history.ReasonAdopted)
 	case f.Instance.Status.Ended():
 		t.sum.Results++
 		t.plan.correct(id, history.FateKeep, history.ReasonResultKept)

@@ -13,8 +13,12 @@ import (
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	sum, undone, guarded := t.sum, t.out.Undone, t.plan.Guarded
 	redoes := len(undone) > 0 && t.choice.Choice() == history.RedoUndone
+	named := history.UndoneText // as in release 0.5
+	if guarded {
+		named = stepnames.Undone
+	}
 	if redoes {
-		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", history.UndoneText(undone))
+		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", named(undone))
 		if !guarded {
 			s.add("A step that has succeeded since then also runs again if its input changes.")
 		}
@@ -28,7 +32,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 		s.add("%s.", rewindways.UncancelsText)
 	}
 	if len(undone) > 0 && !redoes {
-		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(undone))
+		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", named(undone))
 	}
 	if guarded {
 		s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")

@@ -70,3 +70,17 @@ func (p *Past) CanceledChildren() map[history.InstanceID]bool {
 	}
 	return canceled
 }
+
+// TakenIDs returns the IDs of the children whose last start has failed because an ID was taken, and runs again. That
+// may also be the ID of a child's own child.
+func (w *Plan) TakenIDs() map[history.InstanceID]*Decision {
+	taken := make(map[history.InstanceID]*Decision)
+	for _, d := range w.Past.InDecidedOrder() {
+		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && w.RunsAgain(d) {
+			if delete(taken, b.Instance); d.failure() != nil && d.failure().Type == history.FailureExists {
+				taken[b.Instance] = d
+			}
+		}
+	}
+	return taken
+}

@@ -30,6 +30,7 @@ type Decision struct {
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it
 	Local     *LocalCall          // to which it belongs
 	Undo      *Undo               // to which it belongs
+	undoCall  int32               // tells the calls of functions with one name apart, which share an [Undo]
 	Void      bool                // nothing is kept of it; see voidUndone
 	Settled   bool                // the code gets its failure again; see keepSettled
 	clockRead int64               // see [history.Note]

@@ -32,6 +32,7 @@ func (p *Past) ForkTable(of history.InstanceID, cut int64, undone []*Undo, choic
 		}
 		t.Steps = append(t.Steps, s.withUndo(line, u))
 	}
+	t.Steps = p.withUndoLines(t.Steps, undone, choice)
 	Finish(t, of)
 	return t
 }

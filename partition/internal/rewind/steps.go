@@ -109,7 +109,7 @@ func (s step) describe() history.PlannedStep {
 		line.Before = history.WasExpired
 	case s.completed():
 		line.Before, f = history.WasCompleted, nil
-	case slices.ContainsFunc(s, (*Decision).IsUnclear):
+	case slices.ContainsFunc(s, (*Decision).IsUnclear) && !s.isRolledBack():
 		line.Before = history.WasUnknown
 	case f == nil || s.last().awaited && f.NotBegun():
 		line.Before, f = history.WasCanceled, nil
@@ -121,6 +121,24 @@ func (s step) describe() history.PlannedStep {
 	}
 	return line
 }
+
+// isRolledBack reports whether it is an operation of an entity that has failed. That changes nothing, even with a
+// panic, unless the operation says that its outcome is unknown.
+func (s step) isRolledBack() bool {
+	f := s.last().failure()
+	if s.kind() != history.StepCall || f == nil {
+		return false
+	}
+	for one := range f.All() {
+		if one.MayHaveActed || one.Type == history.FailureOutcomeUnknown || one.Code == outcomeUnknownCode {
+			return false
+		}
+	}
+	return true
+}
+
+// outcomeUnknownCode is that of the authoring API's ErrOutcomeUnknown.
+const outcomeUnknownCode = "reprise.outcome_unknown"
 
 // ShownFailure returns what a plan says of a failure.
 func ShownFailure(f *history.Failure) string {
@@ -143,8 +161,8 @@ func (p *Past) undosByStep() map[int32]*Undo {
 
 // withUndo corrects the line of a step whose undo has not completed. The rule treats it as undone, but people must not.
 func (s step) withUndo(line history.PlannedStep, u *Undo) history.PlannedStep {
-	if line.Before == history.WasUndone && !u.isDone() {
-		if line.Before = history.WasMaybeUndone; line.Reason == history.ReasonStaysUndone {
+	if u != nil && (line.Before == history.WasUndone || line.Reason == history.ReasonUndone) && outcomeOfUndo(u.By) != history.WasUndone {
+		if line.Before, line.Failure = history.WasMaybeUndone, ""; line.Reason == history.ReasonStaysUndone {
 			line.Reason = whyUnchanged(s.describe().Before)
 		}
 	}

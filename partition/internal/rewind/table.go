@@ -58,6 +58,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 		t.Steps = append(t.Steps, line)
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return int(x.Number) - int(y.Number) })
+	t.Steps = w.Past.withUndoLines(t.Steps, w.Undone, w.Choice)
 	for _, m := range w.earlier {
 		if m.MustBeClaimed(w.Guard) {
 			t.Steps = append(t.Steps, m.Unclaimed())

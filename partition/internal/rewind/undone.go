@@ -26,7 +26,7 @@ func (p *Past) AddUndo(d *Decision, note *history.UndoNote) {
 		u = &Undo{UndoNote: *note}
 		p.Undos, p.undoing[note.Since] = append(p.Undos, u), u
 	}
-	u.By, d.Undo = append(u.By, d), u
+	u.By, d.Undo, d.undoCall = append(u.By, d), u, note.DatedFrom
 }
 
 // isDone reports whether the undo has certainly had an effect.

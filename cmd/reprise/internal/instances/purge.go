@@ -54,11 +54,19 @@ removes it at once.`,
 		if m.dryRun {
 			return previewOne(ctx, p, c, &t, args[0], change)
 		}
-		purged, err := purgeOne(ctx, c, history.InstanceID(args[0]), recursive)
-		if errors.Is(err, client.ErrNotEnded) && !history.InstanceID(args[0]).IsEntity() {
+		id := history.InstanceID(args[0])
+		losses := lossesOf(ctx, c, id)
+		purged, err := purgeOne(ctx, c, id, recursive)
+		switch inUse := errors.Is(err, client.ErrNotEnded); {
+		case inUse && id.IsEntity():
+			return entityInUse(ctx, c, id)
+		case inUse:
 			return fmt.Errorf("%w\nWait for its end, or cancel it first: %s", err, p.Hint(c, "cancel", args[0]))
-		} else if err != nil {
+		case err != nil:
 			return err
+		}
+		for _, loss := range losses {
+			p.Note("%s", loss)
 		}
 		if t.Output == "json" {
 			return p.PrintJSON(map[string]int{"purged": purged})
@@ -68,6 +76,33 @@ removes it at once.`,
 		return nil
 	})
 	return cmd
+}
+
+// lossesOf says what a purge of an orchestration deletes that a person should have seen.
+func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) (all []string) {
+	if id.IsEntity() {
+		return nil
+	}
+	in, err := c.Status(ctx, id)
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return []string{fmt.Sprintf("it is not known whether it had steps to check: %v", err)}
+	}
+	if len(in.ToCheck) > 0 {
+		all = append(all, "its steps to check are forgotten: "+history.DescribeSteps(in.ToCheck))
+	}
+	if n := history.CountUntakenEvents(in.Untaken); n > 0 {
+		all = append(all, counted(int64(n), "event that its code has not taken is deleted", "events that its code has not taken are deleted"))
+	}
+	return all
+}
+
+// entityInUse returns the error of a refused purge. Only the preview says who uses the entity.
+func entityInUse(ctx context.Context, c *client.Client, id history.InstanceID) error {
+	preview, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
+	if err != nil || preview.Refusal == "" {
+		preview.Refusal = "It was locked, or operations were waiting."
+	}
+	return fmt.Errorf("purge %q: %w: the entity is in use\n%s", id, client.ErrRefused, preview.Refusal)
 }
 
 // noteArchive says that a purge writes nothing to the archive, if the task hub has one.

@@ -41,8 +41,9 @@ by hand. Do not redo a step that has a key of its own, such as the order number:
 service would ignore it as a duplicate.
 
 After the rewind, the command waits a moment. It says whether the run goes on, has
-ended (exit code 1 unless it has completed) or needs a decision (exit code 8), or that
-this is not known yet. With -o json, "outcome" is goes-on, ended, needs-decision or unknown.
+ended or needs a decision (exit code 8), or that this is not known yet. An end gives exit
+code 1, unless the run has completed, or has finished the cleanup of its cancellation.
+With -o json, "outcome" is goes-on, ended, needs-decision or unknown.
 Only "reprise wait" waits for the end.
 
 In editions 0 and 1, a run parks and the command waits only with --guarded, --from or a decision.`,
@@ -159,7 +160,7 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		r.noteParkedChildren(ctx, id)
 	case err != nil:
 	case guarded:
-		return r.report(ctx, id)
+		return r.report(ctx, id, plan != nil && plan.Point != history.PointEnded)
 	case plan != nil && rewindways.MayPark(plan):
 		r.p.Note("%s was rewound. A sub-orchestration is guarded, and may park for a decision; \"%s\" shows if it does", id, r.p.Hint(r.c, "why", string(id)))
 	case unread != nil:

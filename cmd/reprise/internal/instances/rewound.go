@@ -28,8 +28,9 @@ type rewound struct {
 	Status   string             `json:"status,omitempty"`
 	Plan     *history.Plan      `json:"plan,omitempty"`
 
-	failure error
-	busy    bool // steps run, so it may end soon
+	failure  error
+	canceled bool // it has ended as canceled, and not because of its deadline
+	busy     bool // steps run, so it may end soon
 }
 
 // observe calls look until that is done, or the time has passed.
@@ -49,7 +50,7 @@ func observe(ctx context.Context, patience time.Duration, look func(context.Cont
 }
 
 // report says what becomes of a run. The rewind is committed, so a failed look is no error: a script might repeat it.
-func (r rewind) report(ctx context.Context, id history.InstanceID) error {
+func (r rewind) report(ctx context.Context, id history.InstanceID, keepsCancellation bool) error {
 	now := rewound{Outcome: notKnown, Instance: id}
 	err := observe(ctx, r.patience, func(ctx context.Context) (bool, error) {
 		seen, err := r.look(ctx, id, new(maxRewoundLooks))
@@ -62,6 +63,10 @@ func (r rewind) report(ctx context.Context, id history.InstanceID) error {
 		return fmt.Errorf("%s was rewound: %w", id, err)
 	} else if err != nil {
 		r.p.Note("%s was rewound, but could not be observed: %v", id, err)
+	}
+	if keepsCancellation && now.canceled { // the rewind was to finish its cleanup
+		r.p.Note("%v", now.failure)
+		now.failure = nil
 	}
 	var text cli.Layout
 	switch now.Outcome {
@@ -108,6 +113,7 @@ func (r rewind) look(ctx context.Context, id history.InstanceID, left *int) (rew
 		return now, err
 	case in.Status.Ended():
 		now.Outcome, now.failure = hasEnded, r.c.Outcome(in)
+		now.canceled = in.Status == history.Canceled && (in.Deadline.IsZero() || in.Completed.Before(in.Deadline))
 		return now, nil
 	case preview.Plan == nil:
 		now.Outcome = goesOn
