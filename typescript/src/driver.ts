@@ -213,9 +213,10 @@ export class Driver {
     return task.result;
   }
 
-  /** Reports whether the code would go on because of a timer or a new event. */
+  /** Reports whether the code would get nothing but timers and new events. It must always get the outcome of a step. */
   #endsByWait(task: Task<unknown>): boolean {
-    return winnersOf(task).some((each) => each instanceof TimerTask || this.#inbox?.holdsUnread(each));
+    const winners = winnersOf(task);
+    return winners.length > 0 && winners.every((each) => each instanceof TimerTask || this.#inbox?.holdsUnread(each));
   }
 
   #hasEnded(task: Task<unknown>): boolean {

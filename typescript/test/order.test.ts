@@ -76,6 +76,20 @@ test("a canceled run reads no waiting event, and does not continue as new", asyn
   }
 });
 
+test("a canceled run gets the outcome of a step that it awaits together with a timer", async () => {
+  async function* paced(o: OrchestrationContext) {
+    try {
+      yield whenAll([o.createTimer(1), Slow.start(o, 1)]);
+      return "done";
+    } catch (error) {
+      return (error as Error).cause instanceof AggregateError ? "canceled, and failed" : "canceled";
+    }
+  }
+  const canceled = ["start => timer, slow", "fire timer =>", "cancel =>"];
+  await new Turns("descriptor", paced).play(...canceled, `ok slow => return "done"`);
+  await new Turns("descriptor", paced).play(...canceled, `fail slow => return "canceled, and failed"`);
+});
+
 test("the clean-up gets the event that a canceled wait has left", () =>
   new Turns("descriptor", async function* (o) {
     try {
