@@ -81,7 +81,7 @@ func ParkOnPanic() RegistryOption { return func(r *Registry) { r.parks = true } 
 
 // RewindIgnoresTimestamps keeps a step from acting again after a rewind if its input differs only in values of
 // [Orchestration.Now]. Do not use it if such a value selects the work, as in "all orders until now": the code would get
-// the old result for a later time.
+// the old result for a later time. A step that runs again with its old idempotency key also gets its old input.
 func RewindIgnoresTimestamps() RegistryOption { return func(r *Registry) { r.undated = true } }
 
 // NewRegistry returns an empty registry.

@@ -240,6 +240,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return err
 	}
 	n.connect()
+	n.watchStalls()
 	n.yieldSamples()
 	preflight := n.newPreflight(checked)
 	switch {
@@ -313,7 +314,6 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.goPreflight.Run(n.ctx) })
 	n.warden.Start()
 	n.runner.Start()
-	n.watchStalls()
 	n.directory.Start()
 	return nil
 }

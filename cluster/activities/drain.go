@@ -35,6 +35,7 @@ func (w *Runner) CaughtUp() {
 	for who := range told {
 		w.tellRoom(who, "")
 	}
+	w.WorkersHaveRoom()
 	w.dispatcher.roomAt(w.cfg.Self, workersScope)
 }
 

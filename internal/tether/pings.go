@@ -34,7 +34,7 @@ const stallLimit = silentIntervals * pingInterval
 // Check returns why no work of the connection may begin, or nil. It ends the connection of a worker that has stood
 // still for so long that its node may have done the same: the news of that would come only behind the work.
 func (c *Conn) Check() error {
-	if !c.stalled.Look().IsZero() && !c.silence.allowed.Load() {
+	if !c.ownStalls.Look().IsZero() && !c.silence.allowed.Load() {
 		c.end(ErrStalled)
 	}
 	return c.Reason()

@@ -52,7 +52,7 @@ type share struct {
 
 // Share makes the connection one of a node: it uses a room, and outlasts a stall, because it brings no work.
 // onRoom is called when work may fit that did not. Call it before [Conn.Run].
-func (c *Conn) Share(r *Room, onRoom func()) { c.room, c.onRoom, c.stalled = r, onRoom, nil }
+func (c *Conn) Share(r *Room, onRoom func()) { c.room, c.onRoom, c.ownStalls = r, onRoom, nil }
 
 // HasRoom reports whether [Conn.Work] would take so many bytes now. It reports false while the other side may be frozen.
 func (c *Conn) HasRoom(bytes int) bool {

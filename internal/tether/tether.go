@@ -57,8 +57,8 @@ type Conn struct {
 	end    context.CancelCauseFunc
 	wake   chan struct{} // capacity 1: the queue has a frame
 
-	silence silence
-	stalled *stall.Watch // nil in a node
+	silence   silence
+	ownStalls *stall.Watch // nil in a node
 
 	mu          sync.Mutex // guards the fields below
 	queue       []*reprisev1.WorkFrame
@@ -72,7 +72,7 @@ type Conn struct {
 // New returns a connection that lasts until ctx is done, at most. It sends and receives only during [Conn.Run].
 func New(ctx context.Context, stream Stream) *Conn {
 	c := &Conn{
-		stream: stream, wake: make(chan struct{}, 1), stalled: stall.NewWatch(stallLimit),
+		stream: stream, wake: make(chan struct{}, 1), ownStalls: stall.NewWatch(stallLimit),
 		waiting: make(map[uint64]chan<- *reprisev1.WorkFrame), serving: make(map[uint64]context.CancelFunc),
 	}
 	c.ctx, c.end = context.WithCancelCause(ctx)
