@@ -236,6 +236,8 @@ func (j judge) chat() {
 		case s.err != nil && s.by == ByOutbox: // the status shows it, too, until its run is replaced
 			unsure = append(unsure, s.Path)
 		case n == 1 || s.err != nil || end.Status != history.Completed && end.seen[s.Path] != nil:
+		case s.Do == RunAndUpdate && s.answered() && end.Status == history.Terminated && j.life() > 0:
+			// Its reply shows that it was received. The rewound code was ended before it got there again.
 		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no open run
 			if s.purged || noReceiver.excuses(!slices.Contains(j.met, Edition2)) {
 				unsure = append(unsure, s.Path)

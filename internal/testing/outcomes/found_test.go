@@ -300,3 +300,33 @@ func TestLoserOfARaceInAFinishingSagaIsNamed(t *testing.T) {
 	race := Step{Do: Select, Steps: []Step{step(Charge, Yields), step(Charge, Stubborn)}}
 	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{{Do: Hasty, Steps: []Step{step(Peek), race}}}}}})
 }
+
+// The second program crashes the worker, so that the messages pile up. The rewound run parks before its reply.
+func TestAnsweredUpdateWasReceivedAlthoughTheRewoundRunIsTerminated(t *testing.T) {
+	check(t, Case{With: []Feature{Edition2, Careless, Workers, Canary}, Programs: []Program{
+		{Number: 32, Scene: Chat, With: []Feature{Lingers}, Then: []Repair{{Do: Rewind}}, Steps: []Step{
+			{Do: RunAndRaise, With: []Feature{AtEnd, Down}},
+			{Do: RunAndRaise},
+			{Do: RunAndRaise},
+			{Do: RunAndUpdate, With: []Feature{Repeated, Queried, Slow}},
+		}},
+		{Number: 33, Steps: []Step{
+			{Do: Sleep, With: []Feature{Within}, Fates: []Fate{{Do: Crash, At: Passed, N: 3}}},
+			{Do: Silence, Fates: []Fate{{Do: Crash, At: Reached}}},
+			{Do: Sleep, With: []Feature{Within}},
+			{Do: Select, Steps: []Step{
+				{Do: Debit, With: []Feature{Stubborn}},
+				{Do: Child, With: []Feature{RetryWith}, Fates: []Fate{{Do: CrashNode, At: Passed, N: 1}}, Steps: []Step{
+					{Do: Sleep, With: []Feature{Within, Impatient}},
+				}},
+			}},
+			{Do: Parallel, With: []Feature{Within}, Steps: []Step{
+				{Do: Debit, With: []Feature{Retry, Stubborn}},
+			}},
+			{Do: Fallback, With: []Feature{Within}, Steps: []Step{
+				{Do: Charge, With: []Feature{Stubborn}},
+				{Do: Silence},
+			}},
+		}},
+	}})
+}
