@@ -437,7 +437,7 @@ func TestTerminationRefusesNoUnstoredUpdateOfATurn(t *testing.T) {
 		taken := make(chan bool, 8)
 		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
 			_, err := cashboxPay.Receive(o).Await(o)
-			taken <- true
+			taken <- true //reprisevet:ignore tells the test that the turn has the update
 			_, acted := cashboxOpen.Call(o, "b", reprise.Local())
 			return 0, errors.Join(err, acted)
 		})
