@@ -76,7 +76,9 @@ type attempt struct {
 	release string
 	// counted counts it while it runs.
 	counted *workCount
-	// duplicates holds the callbacks of nodes that sent the result again before it was written.
+	// reported is set if it has finished with the result that its host has sent.
+	reported bool
+	// duplicates holds the callbacks of nodes that sent a result after it had finished, and before that was written.
 	duplicates []func(error)
 }
 

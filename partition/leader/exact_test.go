@@ -19,6 +19,13 @@ var (
 	exactTrace = flag.Bool("exact.trace", false, "print all entries and effects; of a failing run, after it is shortened")
 )
 
+// The result of a lost attempt arrives after the leader has ended the activity, and before that is written.
+func TestExactRefusesALateResult(t *testing.T) {
+	if w := newScenario(1031).run(t); w.failure != nil {
+		t.Fatal(shortest(w).report())
+	}
+}
+
 func TestExactRuns(t *testing.T) {
 	runs := dose.Of(2, *exactRuns)
 	happened := map[string]int{}

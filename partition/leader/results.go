@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -29,7 +30,7 @@ func (r *result) handle(l *loop) error {
 	l.noteReleaseOfResult(in, r)
 	a := in.attempts[id.TaskID]
 	if a != nil && a.id == id && a.state == attemptFinished {
-		a.duplicates = append(a.duplicates, r.recorded)
+		a.duplicates = append(a.duplicates, r.answerWhenWritten(a))
 		return nil
 	}
 	if a == nil || a.id != id || a.state != attemptRunning {
@@ -78,7 +79,18 @@ func (r *result) handle(l *loop) error {
 	}
 	m := r.message(l.now)
 	l.activities.noteWorker(a, r, m)
+	a.reported = true
 	return l.activities.finishAttempt(a, m)
+}
+
+// answerWhenWritten returns the callback for a result whose attempt has an outcome already. That may be another one,
+// such as a timeout.
+func (r *result) answerWhenWritten(a *attempt) func(error) {
+	if a.reported {
+		return r.recorded
+	}
+	recorded := r.recorded
+	return func(err error) { recorded(cmp.Or(err, ErrStale)) }
 }
 
 // finishAttempt is like finish for an outcome that is the attempt's own. So a success keeps what it has written.
