@@ -19,9 +19,9 @@ type cleanup struct {
 	limit   deadline
 	limits  int // how many it has had
 
-	// expected is set in the first turn after a continue-as-new. The code has not stated its edition yet, but
-	// earlier executions may have left it something to clean up.
-	expected bool
+	// followsEdition is set in the first turn after code with an edition has continued as new. The code has not stated
+	// its edition yet, but earlier executions may have left it something to clean up.
+	followsEdition bool
 
 	unwanted []int32 // the actions that the code itself cancels in this turn
 }
@@ -60,7 +60,7 @@ func (x *execution) tellIfCanceled(events []history.Event, now time.Time) error 
 	if next := slices.IndexFunc(events, beginsTurn); next >= 0 {
 		events = events[:next]
 	}
-	if c.failure != nil || x.steps == nil && !c.expected && history.EditionIn(events) == 0 {
+	if c.failure != nil || x.steps == nil && !c.followsEdition && history.EditionIn(events) == 0 {
 		return nil
 	}
 	for _, e := range events {

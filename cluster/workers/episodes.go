@@ -190,7 +190,7 @@ const usualRequestBytes = 384
 func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 	head := encoder{make([]byte, 0, usualRequestBytes)}
 	head.orchestratorRequest(req.Key, req.Worker)
-	x.cleanup.expected = req.Origin.FollowsEdition
+	x.cleanup.followsEdition = req.Origin.FollowsEdition
 	x.offerEdition(&head)
 	x.listRepairs(&head, req)
 	request, past := head.data, x.past

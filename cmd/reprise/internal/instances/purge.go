@@ -99,8 +99,12 @@ func lossesOf(ctx context.Context, c *client.Client, id history.InstanceID) (all
 // entityInUse returns the error of a refused purge. Only the preview says who uses the entity.
 func entityInUse(ctx context.Context, c *client.Client, id history.InstanceID) error {
 	preview, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
-	if err != nil || preview.Refusal == "" {
-		preview.Refusal = "It was locked, or operations were waiting."
+	const general = "It was locked, or operations were waiting."
+	switch {
+	case err != nil:
+		preview.Refusal = fmt.Sprintf("%s The request for details has failed: %v", general, err)
+	case preview.Refusal == "":
+		preview.Refusal = general
 	}
 	return fmt.Errorf("purge %q: %w: the entity is in use\n%s", id, client.ErrRefused, preview.Refusal)
 }
