@@ -106,8 +106,7 @@ func (w *Plan) isUnrepeatable(d *Decision) bool {
 	if !w.Past.Guarded && !w.OnWorker && w.Guard == nil { // only Go programs may rely on the repetition, as in release 0.4
 		return false
 	}
-	b, ok := d.Body.(*history.TaskScheduled)
-	return ok && b.Options != nil && b.Options.AtMostOnce && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
+	return d.isAtMostOnce() && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
 		!w.Held[d.ID] && !w.keepsFailure(d)
 }
 
