@@ -197,6 +197,7 @@ func TestABrokenCanaryStopsItself(t *testing.T) {
 				}
 				s.start(judge, 3)
 				s.ready()
+				settleWork() // the node starts with the canary that it knew, and then hears of the stop
 				c, uses := s.releases()
 				if tried < 5 || tried > 20 || c.Percent != 0 || c.Stopped.IsZero() || !strings.Contains(c.Why, `runs of "sale" failed or were stuck, and 0 of`) {
 					t.Errorf("after %d runs, the canary is %+v", tried, c)
