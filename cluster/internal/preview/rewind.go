@@ -324,6 +324,9 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 		t.plan.correct(id, history.FateDecide, history.ReasonTakenID)
 		t.refuse(fmt.Sprintf("its sub-orchestration %q was not started because another run has that ID, and it would get the outcome of that run, "+
 			"whose input may differ; add --allow-repeats if that run does the same work, or else purge that run first", id), history.ObjectionTakenID)
+		if leader.RewoundWithParent(f.Instance.Status) { // the same flag would overrule the objections of that run
+			return t.addFailedChild(ctx, req, f)
+		}
 	case leader.RewoundWithParent(f.Instance.Status):
 		return t.addFailedChild(ctx, req, f)
 	case req.Child.WasKeptOutBy(f.Instance.Parent):

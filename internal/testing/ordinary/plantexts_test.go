@@ -170,6 +170,35 @@ func TestARewindDoesNotTakeAnotherRunForItsChild(t *testing.T) {
 	})
 }
 
+// The flag that takes the other run over would also repeat its payment.
+func TestATakenIDHidesNoObjectionOfItsRun(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		charge := activity(r, "charge", func(context.Context, none) (none, error) {
+			return none{}, reprise.ErrOutcomeUnknown
+		}, reprise.AtMostOnce())
+		pay := orchestrator(r, "pay", func(o *orch, _ none) (none, error) {
+			if err := o.Sleep(time.Hour); err != nil {
+				return none{}, err
+			}
+			return charge.Call(o, none{})
+		})
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return pay.Call(o, none{}, reprise.ChildID("b")) })
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute) // of simulated time, until the child runs
+		must(t, c.Terminate(t.Context(), "a", nil))
+		get(c.Wait(t.Context(), "a"))(t)
+		get(c.Purge(t.Context(), "a"))(t)
+		run(t, c, order, "a", none{})
+		get(c.Wait(t.Context(), "b"))(t)
+		p := previewOf(t, c, "")
+		expect(t, "objections", p.Plan.Objections, "[taken-id at-most-once]")
+		if !strings.Contains(p.Refusal, "charge") {
+			t.Errorf("the refusal does not name the payment: %s", p.Refusal)
+		}
+	})
+}
+
 func TestAChildThatPassesOnATakenIDIsRewound(t *testing.T) {
 	simulated(t, func(t *testing.T, r *registry) {
 		ship := orchestrator(r, "ship", func(o *orch, _ none) (none, error) { return none{}, o.Sleep(time.Hour) })
