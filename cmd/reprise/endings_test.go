@@ -56,3 +56,28 @@ func TestRewindAndPurgeSayWhatHasHappened(t *testing.T) {
 	s.says(cli.ExitOK, "rewind a", "has ended: Canceled")
 	s.says(cli.ExitOK, "purge b", "steps to check are forgotten", `activity "pay"`, "1 event that its code has not taken")
 }
+
+func TestRewindFailsIfItsRunIsCanceledAfterwards(t *testing.T) {
+	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
+	var repaired atomic.Bool
+	pay := reprise.NewActivity[int, int]("pay")
+	reprise.Bind(r, pay, func(ctx context.Context, _ int) (int, error) {
+		if !repaired.Load() {
+			return 0, reprise.NonRetryable(errors.New("down"))
+		}
+		s.says(cli.ExitOK, "cancel a")
+		return 0, nil
+	})
+	reprise.Bind(r, reprise.NewOrchestrator[int, int]("order"), func(o *reprise.Orchestration, _ int) (int, error) {
+		if _, err := pay.Call(o, 0); err != nil {
+			return 0, err
+		}
+		return 0, o.WaitUntilCanceled()
+	})
+	t.Setenv("REPRISE_ADDRESS", openNode(t, r))
+	t.Setenv("REPRISE_OBSERVE", "1m")
+	s.says(cli.ExitOK, "start order --input 0 --id a")
+	s.says(cli.ExitEnded, "wait a")
+	repaired.Store(true)
+	s.says(cli.ExitEnded, "rewind a", "has ended: Canceled")
+}

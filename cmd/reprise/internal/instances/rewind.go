@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -149,8 +150,15 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 	if plan != nil {
 		warnUnused(r.p, plan.Unused)
 	}
+	guarded, keepsCancellation := r.change.Guard != nil || plan != nil && plan.Guarded, false
+	if guarded && plan != nil && plan.Point != history.PointEnded {
+		before, err := r.c.Status(ctx, id)
+		if err != nil {
+			return err
+		}
+		keepsCancellation = errors.Is(r.c.Outcome(before), reprise.ErrCanceled)
+	}
 	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
-	guarded := r.change.Guard != nil || plan != nil && plan.Guarded
 	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
 	case refused && guarded && r.t.Output == "json": // scripts of release 0.5 expect no output
 		return errors.Join(err, r.p.PrintJSON(preview))
@@ -160,7 +168,7 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		r.noteParkedChildren(ctx, id)
 	case err != nil:
 	case guarded:
-		return r.report(ctx, id, plan != nil && plan.Point != history.PointEnded)
+		return r.report(ctx, id, keepsCancellation)
 	case plan != nil && rewindways.MayPark(plan):
 		r.p.Note("%s was rewound. A sub-orchestration is guarded, and may park for a decision; \"%s\" shows if it does", id, r.p.Hint(r.c, "why", string(id)))
 	case unread != nil:
