@@ -57,27 +57,70 @@ func TestRewindAndPurgeSayWhatHasHappened(t *testing.T) {
 	s.says(cli.ExitOK, "purge b", "steps to check are forgotten", `activity "pay"`, "1 event that its code has not taken")
 }
 
+// The error with which a run has failed does not tell whether the run itself was canceled.
 func TestRewindFailsIfItsRunIsCanceledAfterwards(t *testing.T) {
+	for name, failure := range map[string]error{"an outage": nil, "another cancellation": reprise.ErrCanceled} {
+		t.Run(name, func(t *testing.T) {
+			s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
+			var repaired atomic.Bool
+			pay := reprise.NewActivity[int, int]("pay")
+			reprise.Bind(r, pay, func(context.Context, int) (int, error) {
+				if !repaired.Load() {
+					return 0, reprise.NonRetryable(errors.New("down"))
+				}
+				s.says(cli.ExitOK, "cancel a")
+				return 0, nil
+			})
+			reprise.Bind(r, reprise.NewOrchestrator[int, int]("order"), func(o *reprise.Orchestration, _ int) (int, error) {
+				if _, err := pay.Call(o, 0); err != nil {
+					return 0, errors.Join(err, failure)
+				}
+				return 0, o.WaitUntilCanceled()
+			})
+			t.Setenv("REPRISE_ADDRESS", openNode(t, r))
+			t.Setenv("REPRISE_OBSERVE", "1m")
+			s.says(cli.ExitOK, "start order --input 0 --id a")
+			s.says(cli.ExitEnded, "wait a")
+			repaired.Store(true)
+			s.says(cli.ExitEnded, "rewind a", "has ended: Canceled")
+		})
+	}
+}
+
+func TestRewindSucceedsIfItFinishesACleanup(t *testing.T) {
 	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
 	var repaired atomic.Bool
-	pay := reprise.NewActivity[int, int]("pay")
-	reprise.Bind(r, pay, func(ctx context.Context, _ int) (int, error) {
+	tidy := reprise.NewActivity[int, int]("tidy")
+	reprise.Bind(r, tidy, func(context.Context, int) (int, error) {
 		if !repaired.Load() {
 			return 0, reprise.NonRetryable(errors.New("down"))
 		}
-		s.says(cli.ExitOK, "cancel a")
+		return 0, nil
+	})
+	begun := make(chan struct{})
+	begin := reprise.NewActivity[int, int]("begin", reprise.NoEffect())
+	reprise.Bind(r, begin, func(context.Context, int) (int, error) {
+		begun <- struct{}{}
 		return 0, nil
 	})
 	reprise.Bind(r, reprise.NewOrchestrator[int, int]("order"), func(o *reprise.Orchestration, _ int) (int, error) {
-		if _, err := pay.Call(o, 0); err != nil {
-			return 0, err
+		_, err := begin.Call(o, 0)
+		canceled := errors.Join(err, o.WaitUntilCanceled())
+		err = o.Shielded(func(o *reprise.Orchestration) error {
+			_, err := tidy.Call(o, 0)
+			return err
+		})
+		if err != nil {
+			return 0, err // this does not wrap the cancellation
 		}
-		return 0, o.WaitUntilCanceled()
+		return 0, canceled
 	})
 	t.Setenv("REPRISE_ADDRESS", openNode(t, r))
 	t.Setenv("REPRISE_OBSERVE", "1m")
 	s.says(cli.ExitOK, "start order --input 0 --id a")
-	s.says(cli.ExitEnded, "wait a")
+	<-begun
+	s.says(cli.ExitOK, "cancel a")
+	s.says(cli.ExitEnded, "wait a", "down")
 	repaired.Store(true)
-	s.says(cli.ExitEnded, "rewind a", "has ended: Canceled")
+	s.says(cli.ExitOK, "rewind a", "has ended: Canceled")
 }

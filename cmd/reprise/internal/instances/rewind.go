@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -150,14 +149,7 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 	if plan != nil {
 		warnUnused(r.p, plan.Unused)
 	}
-	guarded, keepsCancellation := r.change.Guard != nil || plan != nil && plan.Guarded, false
-	if guarded && plan != nil && plan.Point != history.PointEnded {
-		before, err := r.c.Status(ctx, id)
-		if err != nil {
-			return err
-		}
-		keepsCancellation = errors.Is(r.c.Outcome(before), reprise.ErrCanceled)
-	}
+	guarded := r.change.Guard != nil || plan != nil && plan.Guarded
 	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
 	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
 	case refused && guarded && r.t.Output == "json": // scripts of release 0.5 expect no output
@@ -168,7 +160,7 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		r.noteParkedChildren(ctx, id)
 	case err != nil:
 	case guarded:
-		return r.report(ctx, id, keepsCancellation)
+		return r.report(ctx, id)
 	case plan != nil && rewindways.MayPark(plan):
 		r.p.Note("%s was rewound. A sub-orchestration is guarded, and may park for a decision; \"%s\" shows if it does", id, r.p.Hint(r.c, "why", string(id)))
 	case unread != nil:

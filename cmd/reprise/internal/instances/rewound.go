@@ -50,7 +50,7 @@ func observe(ctx context.Context, patience time.Duration, look func(context.Cont
 }
 
 // report says what becomes of a run. The rewind is committed, so a failed look is no error: a script might repeat it.
-func (r rewind) report(ctx context.Context, id history.InstanceID, keepsCancellation bool) error {
+func (r rewind) report(ctx context.Context, id history.InstanceID) error {
 	now := rewound{Outcome: notKnown, Instance: id}
 	err := observe(ctx, r.patience, func(ctx context.Context) (bool, error) {
 		seen, err := r.look(ctx, id, new(maxRewoundLooks))
@@ -64,9 +64,13 @@ func (r rewind) report(ctx context.Context, id history.InstanceID, keepsCancella
 	} else if err != nil {
 		r.p.Note("%s was rewound, but could not be observed: %v", id, err)
 	}
-	if keepsCancellation && now.canceled { // the rewind was to finish its cleanup
-		r.p.Note("%v", now.failure)
-		now.failure = nil
+	if now.canceled {
+		if kept, err := r.keptCancellation(ctx, id); err != nil {
+			r.p.Note("could not read whether %s was canceled before the rewind: %v", id, err)
+		} else if kept { // the rewind was to finish its cleanup
+			r.p.Note("%v", now.failure)
+			now.failure = nil
+		}
 	}
 	var text cli.Layout
 	switch now.Outcome {
@@ -91,6 +95,26 @@ func (r rewind) report(ctx context.Context, id history.InstanceID, keepsCancella
 		return errors.Join(now.failure, r.p.PrintJSON(now))
 	}
 	return errors.Join(now.failure, cli.Printf(r.p.Stdout, "%s", text))
+}
+
+// keptCancellation reports whether the history has a cancellation from before a rewind. One that a rewind has taken back
+// is no longer in it.
+func (r rewind) keptCancellation(ctx context.Context, id history.InstanceID) (bool, error) {
+	canceled := false
+	for e, err := range r.c.History(ctx, id, "") {
+		if err != nil {
+			return false, err
+		}
+		switch e.Body.(type) {
+		case *history.ExecutionCancelRequested:
+			canceled = true
+		case *history.ExecutionRewound:
+			if canceled {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }
 
 // maxRewoundLooks is how many instances of a tree are read at a time.
