@@ -10,6 +10,8 @@ type Plan struct {
 	// Point says to where the run goes back. From is the number of that step or wait, if there is one.
 	Point PlanPoint `json:"point,omitempty"`
 	From  *int32    `json:"from,omitempty"`
+	// Uncancels is set if the run would forget that it was asked to end, and do the rest of its work.
+	Uncancels bool `json:"uncancels,omitempty"`
 	// Steps are in the order in which the code has asked for them, those of sub-orchestrations last. Beyond
 	// [MaxPlannedSteps], the least important ones are only counted in MoreSteps.
 	Steps     []PlannedStep `json:"steps,omitempty"`

@@ -5,6 +5,7 @@ package reprisetest_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,6 +111,25 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 				t.Errorf("dry run that allows repeats: %+v", n)
 			}
 			w.ends("order", w.rewind(allowed.Undone), history.Completed, "sell")
+		})
+	})
+	t.Run("is announced for a step that you have chosen", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+				if _, err := kioskDo.Call(o, "advertise"); err == nil {
+					return nil
+				}
+				return ownError(o, s)
+			}, "advertise")
+			w.withdraws(kioskOrder, "order", "")
+			chosen := client.Change{Action: history.Rewind, Guard: &history.Guard{From: kioskDo.Name()}}
+			p, err := w.Client().Preview(t.Context(), "order", chosen)
+			if err != nil || p.Plan == nil || p.Plan.Point != history.PointChosen || !strings.Contains(strings.Join(p.Consequences, " "), "takes the cancellation back") {
+				t.Errorf("%+v, %v", p, err)
+			}
+			if n := w.dryRunOfAll(chosen); n.Objected != 0 || n.Uncancels != 1 {
+				t.Errorf("dry run: %+v", n)
+			}
 		})
 	})
 	t.Run("is counted in edition 1", func(t *testing.T) {

@@ -37,6 +37,7 @@ type Plan struct {
 	Objections    []string                    `protobuf:"bytes,7,rep,name=objections,proto3" json:"objections,omitempty"`
 	Unused        []*durabletask.StepDecision `protobuf:"bytes,8,rep,name=unused,proto3" json:"unused,omitempty"`
 	Recorded      bool                        `protobuf:"varint,9,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Uncancels     bool                        `protobuf:"varint,10,opt,name=uncancels,proto3" json:"uncancels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +131,13 @@ func (x *Plan) GetUnused() []*durabletask.StepDecision {
 func (x *Plan) GetRecorded() bool {
 	if x != nil {
 		return x.Recorded
+	}
+	return false
+}
+
+func (x *Plan) GetUncancels() bool {
+	if x != nil {
+		return x.Uncancels
 	}
 	return false
 }
@@ -311,7 +319,7 @@ var File_reprise_v1_plan_proto protoreflect.FileDescriptor
 const file_reprise_v1_plan_proto_rawDesc = "" +
 	"\n" +
 	"\x15reprise/v1/plan.proto\x12\n" +
-	"reprise.v1\x1a#reprise/durabletask/v1/common.proto\"\xa9\x06\n" +
+	"reprise.v1\x1a#reprise/durabletask/v1/common.proto\"\xc7\x06\n" +
 	"\x04Plan\x12\x18\n" +
 	"\aguarded\x18\x01 \x01(\bR\aguarded\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x14\n" +
@@ -324,7 +332,9 @@ const file_reprise_v1_plan_proto_rawDesc = "" +
 	"objections\x18\a \x03(\tR\n" +
 	"objections\x12<\n" +
 	"\x06unused\x18\b \x03(\v2$.reprise.durabletask.v1.StepDecisionR\x06unused\x12\x1a\n" +
-	"\brecorded\x18\t \x01(\bR\brecorded\x1a\xf2\x03\n" +
+	"\brecorded\x18\t \x01(\bR\brecorded\x12\x1c\n" +
+	"\tuncancels\x18\n" +
+	" \x01(\bR\tuncancels\x1a\xf2\x03\n" +
 	"\x04Step\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +

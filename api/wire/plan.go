@@ -13,7 +13,7 @@ func FromPlan(p *history.Plan) *reprisev1.Plan {
 	}
 	m := &reprisev1.Plan{
 		Guarded: p.Guarded, Stage: string(p.Stage), Point: string(p.Point), From: p.From, MoreSteps: int64(p.MoreSteps),
-		Objections: codesAs[string](p.Objections), Unused: fromDecisions(p.Unused), Recorded: p.Recorded,
+		Objections: codesAs[string](p.Objections), Unused: fromDecisions(p.Unused), Recorded: p.Recorded, Uncancels: p.Uncancels,
 	}
 	for _, s := range p.Steps {
 		m.Steps = append(m.Steps, &reprisev1.Plan_Step{
@@ -33,7 +33,7 @@ func Plan(m *reprisev1.Plan) *history.Plan {
 	}
 	p := &history.Plan{
 		Guarded: m.Guarded, Stage: history.PlanStage(m.Stage), Point: history.PlanPoint(m.Point), From: m.From, MoreSteps: int(m.MoreSteps),
-		Objections: codesAs[history.Objection](m.Objections), Unused: decisions(m.Unused), Recorded: m.Recorded,
+		Objections: codesAs[history.Objection](m.Objections), Unused: decisions(m.Unused), Recorded: m.Recorded, Uncancels: m.Uncancels,
 	}
 	for _, s := range m.Steps {
 		p.Steps = append(p.Steps, history.PlannedStep{

@@ -12,7 +12,7 @@ func TestPreviewAndEntityDetailRoundTrip(t *testing.T) {
 		Refusal: "No.", Consequences: []string{"One.", "Two."}, MoreRunAgain: 3, Incomplete: true,
 		RunsAgain: []history.Rerun{{Instance: "i", Activity: "a", Task: 2, MayHaveActed: true}, {Conditional: true}},
 		Plan: &history.Plan{
-			Guarded: true, Stage: history.PlanParked, Point: history.PointChosen, From: new(int32), MoreSteps: 2, Recorded: true,
+			Guarded: true, Stage: history.PlanParked, Point: history.PointChosen, From: new(int32), MoreSteps: 2, Recorded: true, Uncancels: true,
 			Objections: []history.Objection{history.ObjectionLock}, Unused: []history.Decision{{Choice: history.Ignore, Step: "mail"}},
 			Steps: []history.PlannedStep{{Number: history.NoID}, {
 				Instance: "i", Number: 3, Kind: history.StepChild, Name: "pay", Target: "a", Before: history.WasFailed, Failure: "no", After: new(int32(1)),

@@ -417,6 +417,7 @@ components:
         stage: {type: string, description: "proposed, claiming or parked."}
         point: {type: string, example: failed-step}
         from: {type: integer, description: The step to which the run goes back.}
+        uncancels: {type: boolean, description: The run would forget its cancellation.}
         steps: {type: array, items: {$ref: "#/components/schemas/PlannedStep"}}
         moreSteps: {type: integer}
         recorded: {type: boolean, description: The history of the parked run has a step that is held back. Other code cannot change it.}

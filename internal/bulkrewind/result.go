@@ -78,7 +78,7 @@ func (n *Result) add(preview history.Preview, g *history.Guard) {
 	if !p.Guarded {
 		n.Unguarded++
 	}
-	if p.Point == history.PointEnded && len(p.Objections) == 0 {
+	if p.Uncancels && len(p.Objections) == 0 {
 		n.Uncancels++
 	}
 	for _, code := range p.Objections {

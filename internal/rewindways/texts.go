@@ -183,5 +183,5 @@ func Choices(undone history.Undone, g *history.Guard) string {
 	return strings.Join(words, " ")
 }
 
-// UncancelsText warns of a rewind to [history.PointEnded].
+// UncancelsText warns of a rewind whose plan has [history.Plan].Uncancels.
 const UncancelsText = "This takes the cancellation back, and the run does the rest of its work. If nobody wants that, finish its cleanup by hand instead"

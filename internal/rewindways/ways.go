@@ -64,7 +64,7 @@ func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 // It allows repeats only where a guard does not help.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if w.Plan = p.Plan; !Refused(p) {
-		if p.Plan != nil && p.Plan.Point == history.PointEnded {
+		if p.Plan != nil && p.Plan.Uncancels {
 			w = w.with(UncancelsText)
 		}
 		return []Way{w}, nil

@@ -9,17 +9,17 @@ import (
 )
 
 func TestWaysSayThatTheyTakeACancellationBack(t *testing.T) {
-	for point, want := range map[history.PlanPoint]bool{history.PointEnded: true, history.PointFailedStep: false} {
+	for _, uncancels := range []bool{true, false} {
 		refused := history.Preview{Refusal: "undone", Plan: &history.Plan{Guarded: true, Objections: []history.Objection{history.ObjectionUndone}}}
 		ways, err := Way{}.Accepted(refused, func(history.Change) (history.Preview, error) {
-			return history.Preview{Plan: &history.Plan{Guarded: true, Point: point}}, nil
+			return history.Preview{Plan: &history.Plan{Guarded: true, Uncancels: uncancels}}, nil
 		})
 		if err != nil || len(ways) != 2 {
-			t.Fatalf("%s: got %v and %v, want redo and keep", point, ways, err)
+			t.Fatalf("uncancels %t: got %v and %v, want redo and keep", uncancels, ways, err)
 		}
 		for _, w := range ways {
-			if slices.Contains(w.Texts, UncancelsText) != want {
-				t.Errorf("%s: the texts are %q", point, w.Texts)
+			if slices.Contains(w.Texts, UncancelsText) != uncancels {
+				t.Errorf("uncancels %t: the texts are %q", uncancels, w.Texts)
 			}
 		}
 	}

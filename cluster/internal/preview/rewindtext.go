@@ -28,7 +28,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	} else {
 		s.add("It goes back to just before its failure, and continues from there.")
 	}
-	if t.plan.Point == history.PointEnded {
+	if t.plan.Uncancels {
 		s.add("%s.", rewindways.UncancelsText)
 	}
 	if len(undone) > 0 && !redoes {

@@ -10,6 +10,7 @@ import (
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	t := &history.Plan{Guarded: w.Guard != nil, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	t.Uncancels = w.Uncancels || w.point == history.PointEnded
 	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
 	for _, u := range w.Undone {
 		for _, id := range u.Tries {
