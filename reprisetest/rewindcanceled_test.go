@@ -4,6 +4,7 @@ package reprisetest_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -129,6 +130,33 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 			}
 			if n := w.dryRunOfAll(chosen); n.Objected != 0 || n.Uncancels != 1 {
 				t.Errorf("dry run: %+v", n)
+			}
+		})
+	})
+	t.Run("is not announced for a fork from after it", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+				canceled := o.WaitUntilCanceled()
+				return o.Shielded(func(o *reprise.Orchestration) error {
+					return fmt.Errorf("no sale: %v", errors.Join(canceled, o.Sleep(time.Minute)))
+				})
+			})
+			w.withdraws(kioskOrder, "order", "")
+			cleanedUp, position := 0, 0
+			for e, err := range w.Client().History(t.Context(), "order", "") {
+				if err != nil {
+					t.Fatal(err)
+				}
+				if position++; e.Body.Kind() == history.KindTimerFired {
+					cleanedUp = position
+				}
+			}
+			_, err := w.Client().ForkWith(t.Context(), "order", cleanedUp, client.ForkOptions{ID: "fork", Undone: allowed.Undone})
+			w.ends("fork", err, history.Failed, "")
+			for id, want := range map[history.InstanceID]bool{"order": true, "fork": false} {
+				if p, err := w.Client().Preview(t.Context(), id, rewind); err != nil || p.Plan == nil || p.Plan.Uncancels != want {
+					t.Errorf("%s: %+v, %v", id, p, err)
+				}
 			}
 		})
 	})

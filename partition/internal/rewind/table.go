@@ -10,7 +10,8 @@ import (
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 	t := &history.Plan{Guarded: w.Guard != nil, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
-	t.Uncancels = w.Uncancels || w.point == history.PointEnded
+	_, askedToEnd := w.Past.failures() // a fork goes back no further than to where it began
+	t.Uncancels = w.Uncancels || w.point == history.PointEnded && askedToEnd >= w.Cut
 	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
 	for _, u := range w.Undone {
 		for _, id := range u.Tries {
