@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
@@ -133,7 +134,8 @@ func runConversation(b *testing.B, in talk) {
 	}
 
 	began = time.Now()
-	fork, err := api.Fork(ctx, h.ID(), 3*in.Steps-1, "") // where it has waited for its event
+	repeats := client.ForkOptions{Undone: history.Undone("").AllowRepeats()}
+	fork, err := api.ForkWith(ctx, h.ID(), 3*in.Steps-1, repeats) // where it has waited for its event
 	must(err)
 	b.ReportMetric(time.Since(began).Seconds(), "s-to-fork")
 	must(finishConversation(ctx, api, client.Attach(api, talker, fork.ID), int(size)))
