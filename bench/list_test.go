@@ -29,7 +29,7 @@ func customers() int { return max(*listedFlag/50, 1) }
 func BenchmarkList(b *testing.B) {
 	c, api := startCluster(b)
 	ctx := b.Context()
-	failed, err := startAll(ctx, api, panicking, reprise.None{}, min(100, *listedFlag), 16, "failed")
+	failed, err := startAll(ctx, api, exploding, reprise.None{}, min(100, *listedFlag), 16, "failed")
 	if err != nil {
 		b.Fatal(err)
 	}
