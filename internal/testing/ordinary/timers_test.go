@@ -24,6 +24,7 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 		return story{func(o *orch) error { return replyAndMail(o, setUp) }, pays, "Completed 1m1s", effects, toCheck}
 	}
 	fee := func(o *orch) { _ = steps(o, "late-fee") }
+	remind := func(o *orch) error { return errors.Join(o.Sleep(30*time.Second), say(o, "late-fee")) }
 	const named = `the work of update "pay" was canceled before it had finished`
 	feeIf := func(o *orch, late func() bool) {
 		o.Go(func(o *orch) {
@@ -77,6 +78,20 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 					_ = say(o, "late-fee")
 				}
 			})
+		}),
+		"a sleep ends with its block": besideMail("mail goodbye", "", func(o *orch) {
+			due := o.Timer(30 * time.Second)
+			o.Go(func(o *orch) {
+				if errors.Is(errorOf(due.Await(o)), reprise.ErrCanceled) {
+					_ = o.Shielded(func(o *orch) error { return say(o, "goodbye") })
+				}
+			})
+		}),
+		"a shielded sleep ends on time": besideMail("late-fee mail", "", func(o *orch) {
+			o.Go(func(o *orch) { _ = o.Shielded(remind) })
+		}),
+		"a sleep in the background ends on time": besideMail("late-fee mail", "", func(o *orch) {
+			o.Background(func(o *orch) { _ = remind(o) })
 		}),
 		"a timer wins a race": besideMail("mail", named, func(o *orch) {
 			o.Go(func(o *orch) {

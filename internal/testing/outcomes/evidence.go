@@ -37,6 +37,9 @@ type sight struct {
 	Unseen   bool      `json:",omitempty"` // the code has not awaited its future
 	Canceled bool      `json:",omitempty"` // its scope was, at its end
 	Release  release   `json:",omitempty"` // of the code
+
+	// BlockReturned is set for a sleep that has outlasted the function of a block around it.
+	BlockReturned time.Time `json:",omitzero"`
 }
 
 // open reports whether the report lacks the outcome of a step of the interpreter.

@@ -33,6 +33,7 @@ const (
 	onlyInWaits     limit = "Code sees a cancellation only where it waits, and a local activity is no wait."
 	successAtOnce   limit = "A call returns its success at once, even if an earlier attempt still runs."
 	canceledCodec   limit = "A canceled activity does not wait for its codec, so an outage leaves its outcome unknown."
+	endsWithBlock   limit = "A sleep that comes due after the function of its block has returned ends only with the block, and returns `ErrCanceled`."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
 )
 

@@ -45,6 +45,7 @@ type frame struct {
 	code
 	*progress
 	saga   *saga
+	block  *openBlock
 	last   receipt  // of the step before
 	racers *[]racer // of the Select that the step is a case of
 }
@@ -64,10 +65,36 @@ type saga struct {
 	failed bool
 }
 
+// openBlock is an execution or a scope.
+type openBlock struct {
+	outer    *openBlock
+	returned time.Time // its function
+}
+
+// firstReturn returns when the function of the block, or of one around it, first returned. It is zero while all run.
+func (b *openBlock) firstReturn() (first time.Time) {
+	for ; b != nil; b = b.outer {
+		if first.IsZero() || !b.returned.IsZero() && b.returned.Before(first) {
+			first = b.returned
+		}
+	}
+	return first
+}
+
+// asBlock returns the function of a block, which notes when it returns.
+func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*reprise.Orchestration) error {
+	return func(o *reprise.Orchestration) error {
+		f.block = &openBlock{outer: f.block}
+		err := body(f, o)
+		f.block.returned = door.QuietNow(o)
+		return err
+	}
+}
+
 // interpret runs the steps of a job, and leaves its report as the custom status.
 func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
-	f := frame{code: c, progress: &progress{seen: j.Seen}}
+	f := frame{code: c, progress: &progress{seen: j.Seen}, block: &openBlock{}}
 	if f.seen == nil {
 		f.seen = report{}
 	}
@@ -84,7 +111,7 @@ func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 		f.at(Passed, j.Steps[end].Path)
 		return nil, interpret.ContinueAsNew(o, job{j.Path, j.Steps[end+1:], f.seen, append(j.Kept, kept...)})
 	})
-	if f.returned = true; reprise.IsContinueAsNew(err) {
+	if f.returned, f.block.returned = true, door.QuietNow(o); reprise.IsContinueAsNew(err) {
 		return nil, cmp.Or(f.seen.show(o), err) // it may still be canceled
 	}
 	f.seen.of(j.Path).end(err)
@@ -134,10 +161,14 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	} else {
 		f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
 	}
-	err = inScope(o, s, func(o *reprise.Orchestration) (err error) {
+	if s.has(Within, Scoped, Shielded) {
+		err = inScope(o, s, f.asBlock(func(f frame, o *reprise.Orchestration) (err error) {
+			kept, err = f.do(o, s)
+			return err
+		}))
+	} else {
 		kept, err = f.do(o, s)
-		return err
-	})
+	}
 	if f.leave(o, s.Path, err); f.returned {
 		err = cmp.Or(f.seen.show(o), err)
 	}
@@ -200,6 +231,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		return f.keep(o, s, f.message)
 	case Sleep:
 		_, err := await(o, f, s, timerByRelease(o, f.process.release))
+		f.seen.of(s.Path).BlockReturned = f.block.firstReturn()
 		return nil, err
 	case Silence:
 		return nil, silence(o)
@@ -246,7 +278,7 @@ func (f frame) keep(o *reprise.Orchestration, s Step, do func(*reprise.Orchestra
 }
 
 func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ error) {
-	err := o.Scope(func(scope *reprise.Orchestration) error {
+	err := o.Scope(f.asBlock(func(f frame, scope *reprise.Orchestration) error {
 		var group reprise.WaitGroup
 		var errs []error
 		for i, branch := range s.Steps {
@@ -264,7 +296,7 @@ func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ err
 			return errors.Join(append(errs, err)...)
 		}
 		return errs[0]
-	})
+	}))
 	return kept, err
 }
 

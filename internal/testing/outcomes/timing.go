@@ -28,10 +28,17 @@ func (j judge) timer(r run, s Step, saw *sight) {
 	case s.has(Within, Impatient) && !s.has(Local) && s.Steps == nil && saw.is(timedOut) && !saw.Canceled:
 		least = shortLimit
 	}
-	late := s.Do == Sleep && took > lag/2+prompt && !j.steps.around(s.Path, Select) && !j.delayed(saw.From, saw.To) // a Select also waits for its losers
-	if took+rounding < least || late {
+	if took+rounding < least || s.Do == Sleep && j.oversleeps(s, saw) {
 		j.complain(timerKeepsTime, "%s of %s took %v, and saw %+v", s.Path, r.ID, took, saw)
 	}
+}
+
+// oversleeps reports whether a sleep has ended later than it should.
+func (j judge) oversleeps(s Step, saw *sight) bool {
+	latest := saw.From.Add(lag/2 + prompt)
+	leftAsleep := !saw.BlockReturned.IsZero() && saw.BlockReturned.Before(latest)
+	return saw.To.After(latest) && !j.steps.around(s.Path, Select) && // a Select also waits for its losers
+		!j.delayed(saw.From, saw.To) && !endsWithBlock.excuses(leftAsleep && saw.is(canceled))
 }
 
 // undoOrder checks that the undo of a step begins before those of the older steps of its saga.
