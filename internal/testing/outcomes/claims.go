@@ -73,7 +73,8 @@ func (j judge) replaced(f effect) {
 // recalled reports whether a child that has booked an entry was undone before a life. That undo only reaches the
 // services, so the entity still shows the entry.
 func (j judge) recalled(f effect, life int) bool {
-	return j.steps[f.Path].has(operations...) && slices.ContainsFunc(j.requests, func(q request) bool {
+	booked := slices.ContainsFunc(j.booked, func(entry effect) bool { return entry.Path == f.Path })
+	return booked && slices.ContainsFunc(j.requests, func(q request) bool {
 		return q.undo && q.succeeded() && j.steps[q.Path].Do == Child && under(f.Path, q.Path) && f.life <= q.life && q.life < life
 	})
 }

@@ -267,10 +267,12 @@ func TestUnclearStepKeepsItsKeyFromAnotherInput(t *testing.T) {
 }
 
 func TestStepRunsAgainAfterItsFallbackWasRecalled(t *testing.T) {
-	fallback := Step{Do: Fallback, Steps: []Step{step(Charge, Within, Slow), {Do: Child, Steps: []Step{step(Book)}}}}
-	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
-		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{fallback, step(Charge, NoUndo, DownTwice)}},
-	}})
+	for _, entry := range []Feature{Book, Signal} {
+		fallback := Step{Do: Fallback, Steps: []Step{step(Charge, Within, Slow), {Do: Child, Steps: []Step{step(entry)}}}}
+		check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+			{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{fallback, step(Charge, NoUndo, DownTwice)}},
+		}})
+	}
 }
 
 // The reply has the time in it, and the next step has the reply in its input.
