@@ -130,7 +130,7 @@ func (j judge) parkReason(p park) {
 		j.complain(parkHasReason, "%s has parked, and no step needs a decision", p.instance)
 	}
 	for _, s := range named {
-		if s.Kind != history.StepActivity && s.Kind != history.StepLocal || s.Reason == history.ReasonOvertaken || s.Name == apologize.Name() {
+		if s.Kind != history.StepActivity && s.Kind != history.StepLocal || s.Reason == history.ReasonOvertaken || callsNoService(s.Name) {
 			continue
 		}
 		path, known := pathOf(programOf(j.program.Steps[0].Path), s.Name)
@@ -140,6 +140,9 @@ func (j judge) parkReason(p park) {
 		}
 	}
 }
+
+// callsNoService reports whether the ledger knows nothing of an activity.
+func callsNoService(name string) bool { return name == apologize.Name() || name == dawdle.Name() }
 
 // keptFailure reports whether the operator has chosen not to run a step again. It then fails as it has ended before:
 // canceled by a limit that is gone, or with an unknown outcome.

@@ -332,3 +332,21 @@ func TestAnsweredUpdateWasReceivedAlthoughTheRewoundRunIsTerminated(t *testing.T
 		}},
 	}})
 }
+
+// The timer of the hedge fires during the last turn, so the history lacks it. The rewound run gets it first.
+func TestTimerFromTheLastTurnOvertakesAStep(t *testing.T) {
+	hedge := Step{Do: Hedge, Steps: []Step{step(Charge, NoUndo, Down), step(Charge, Local, Stubborn, NoUndo, AnswerLost)}}
+	for _, edition := range []Feature{Edition1, Edition2} {
+		check(t, Case{With: []Feature{edition, Guarded}, Programs: []Program{
+			{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
+		}})
+	}
+}
+
+// The activity that paces the hedge calls no service, and the run parks for it.
+func TestRunParksForThePaceOfAHedge(t *testing.T) {
+	hedge := Step{Do: Hedge, With: []Feature{Paced}, Steps: []Step{step(Charge, Local, NoUndo, Down), step(Charge, NoUndo, Down)}}
+	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
+	}})
+}
