@@ -78,6 +78,7 @@ func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
 	if w.untaken, w.untakenRows, err = readUntaken(s, w.a); err != nil {
 		return e, err
 	}
+	w.Past.HasUntaken = len(w.untaken) > 0
 	if w.movable, err = w.movableUpdates(s); err != nil {
 		return e, err
 	}

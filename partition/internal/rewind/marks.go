@@ -232,20 +232,20 @@ func (p *Past) order() (o order) {
 		}
 	}
 	o.first = append(o.first, next) // a late outcome has the episode behind the last
-	if p.hasLateTimer() {
+	if p.wakesAfterEnd() {
 		o.wakes = append(o.wakes, int64(len(p.Rows)))
 	}
 	return o
 }
 
-// hasLateTimer reports whether a timer has fired too late for the history. The code gets it after a rewind.
-func (p *Past) hasLateTimer() bool {
+// wakesAfterEnd reports whether a timer or a message has come too late for the history. The code gets it after a rewind.
+func (p *Past) wakesAfterEnd() bool {
 	for _, d := range p.Decisions {
 		if d.hasExpired() && d.OutcomeRow == int64(len(p.Rows)) {
 			return true
 		}
 	}
-	return false
+	return p.HasUntaken
 }
 
 // wokenFrom returns the first ID after the first timer or message from an episode on.

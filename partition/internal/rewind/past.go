@@ -21,6 +21,7 @@ type Past struct {
 	gaveUp    int64               // see [history.Note]
 	// LacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
 	LacksRewind bool
+	HasUntaken  bool // events were in the inbox at the end, or came later
 	hasEdition  bool // of 2 or later
 	Guarded     bool // a decision has [history.Note].Guarded; for a fork, any event
 

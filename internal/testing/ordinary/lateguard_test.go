@@ -1,0 +1,39 @@
+package ordinary
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+)
+
+// The history lacks the event. The rewound code gets it before it asks for the first card, and takes the second at once.
+func TestAnEventFromAfterTheEndOvertakesAStep(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			mailed := w.do(o, "mail:1!")
+			first, impatient := w.start(o, "pay:A!"), approved.Receive(o)
+			if err := o.WaitUntil(func() bool { return first.Done() || impatient.Done() }); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
+				return none{}, cmp.Or(err, mailed)
+			}
+			return none{}, errors.Join(mailed, w.do(o, "pay:B"), errorOf(first.Await(o)))
+		})
+		sender := orchestrator(r, "sender", func(o *orch, _ none) (none, error) {
+			return none{}, reprise.StartAndSend(o, order, none{}, approved, none{}, reprise.ChildID("a"))
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute) // of simulated time, until the run has failed
+		run(t, c, sender, "b", none{})
+		time.Sleep(time.Minute) // of simulated time, until the event has arrived
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "mail")
+		expect(t, "the run", stateOf(t, c), "parked: pay overtaken")
+		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B")
+	})
+}
