@@ -67,11 +67,17 @@ type saga struct {
 
 // openBlock is an execution or a scope.
 type openBlock struct {
-	outer    *openBlock
-	returned time.Time // its function
+	outer    *openBlock // nil if it goes on as usual while the blocks around it finish
+	returned time.Time  // when its function has succeeded
 }
 
-// firstReturn returns when the function of the block, or of one around it, first returned. It is zero while all run.
+func (b *openBlock) noteReturn(o *reprise.Orchestration, err error) {
+	if err == nil || reprise.IsContinueAsNew(err) {
+		b.returned = door.QuietNow(o)
+	}
+}
+
+// firstReturn returns when the function of the block, or of one around it, first succeeded; or zero.
 func (b *openBlock) firstReturn() (first time.Time) {
 	for ; b != nil; b = b.outer {
 		if first.IsZero() || !b.returned.IsZero() && b.returned.Before(first) {
@@ -86,7 +92,7 @@ func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*rep
 	return func(o *reprise.Orchestration) error {
 		f.block = &openBlock{outer: f.block}
 		err := body(f, o)
-		f.block.returned = door.QuietNow(o)
+		f.block.noteReturn(o, err)
 		return err
 	}
 }
@@ -111,7 +117,8 @@ func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 		f.at(Passed, j.Steps[end].Path)
 		return nil, interpret.ContinueAsNew(o, job{j.Path, j.Steps[end+1:], f.seen, append(j.Kept, kept...)})
 	})
-	if f.returned, f.block.returned = true, door.QuietNow(o); reprise.IsContinueAsNew(err) {
+	f.block.noteReturn(o, err)
+	if f.returned = true; reprise.IsContinueAsNew(err) {
 		return nil, cmp.Or(f.seen.show(o), err) // it may still be canceled
 	}
 	f.seen.of(j.Path).end(err)
@@ -160,6 +167,9 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 		f.seen.of(s.Path).From = o.Now()
 	} else {
 		f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
+	}
+	if s.has(Shielded) {
+		f.block = nil
 	}
 	if s.has(Within, Scoped, Shielded) {
 		err = inScope(o, s, f.asBlock(func(f frame, o *reprise.Orchestration) (err error) {
@@ -248,6 +258,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	case Handler:
 		return nil, f.handle(o, s)
 	case Background:
+		f.block = nil
 		background(o, f.unawaited(s))
 		return nil, nil
 	case Fail:
