@@ -350,3 +350,8 @@ func TestRunParksForThePaceOfAHedge(t *testing.T) {
 		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
 	}})
 }
+
+func TestUndoFailsAfterTheFunctionHasSucceeded(t *testing.T) {
+	saga := Step{Do: Saga, Steps: []Step{step(Charge, UndoLost, AnswerLost)}}
+	check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{saga}}}}}})
+}
