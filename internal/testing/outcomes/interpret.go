@@ -169,7 +169,7 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 		f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
 	}
 	if s.has(Shielded) {
-		f.block = nil
+		f.block = nil // the blocks around it hold none of its sleeps back
 	}
 	if s.has(Within, Scoped, Shielded) {
 		err = inScope(o, s, f.asBlock(func(f frame, o *reprise.Orchestration) (err error) {
@@ -258,7 +258,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	case Handler:
 		return nil, f.handle(o, s)
 	case Background:
-		f.block = nil
+		f.block = nil // as for Shielded
 		background(o, f.unawaited(s))
 		return nil, nil
 	case Fail:
