@@ -207,7 +207,8 @@ func toEnd(o *Orchestration, fn func() (any, error)) (out any, err error) {
 }
 
 // endCoroutines cancels the coroutines that still run, and waits until they have ended. It
-// returns the error of the orchestrator: err, and what the coroutines could not undo.
+// returns the error of the orchestrator: err, and what the coroutines could not undo. From edition 2 on, the status names
+// those steps, and a success stands: to fail now would undo the sagas around work that is complete.
 func (o *Orchestration) endCoroutines(err error) error {
 	o.h.EndCoroutines(func() {
 		o.returned = true
@@ -218,7 +219,7 @@ func (o *Orchestration) endCoroutines(err error) error {
 		o.root.err = nil // the orchestration itself was not canceled
 	}
 	switch {
-	case o.notUndone == nil:
+	case o.notUndone == nil, o.edition2() && o.succeeds(&err):
 		return err
 	case IsContinueAsNew(err):
 		return o.notUndone

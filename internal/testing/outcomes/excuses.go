@@ -34,7 +34,6 @@ const (
 	successAtOnce   limit = "A call returns its success at once, even if an earlier attempt still runs."
 	canceledCodec   limit = "A canceled activity does not wait for its codec, so an outage leaves its outcome unknown."
 	endsWithBlock   limit = "A sleep that comes due after the function of its block has returned ends only with the block, and returns `ErrCanceled`."
-	lateUndoFails   limit = "If a saga in a coroutine cannot undo a step after the orchestrator has returned, the run fails, even if the orchestrator has succeeded."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
 )
 

@@ -194,19 +194,10 @@ func (j judge) ends() {
 		switch end := r.seen[r.job.Path]; {
 		case r.Status == history.Terminated && slices.Contains(j.met, Terminate):
 		case end == nil && r.Status == history.Canceled && j.allowed(r.job.Path)&canceled != 0: // before it began
-		case lateUndoFails.excuses(end != nil && !end.is(failed) && r.Status == history.Failed && j.leftUndoFailed(r)):
 		case end == nil || end.is(badPayload&^j.allowedIn(r.job.Steps...)) || end.is(failed) == (r.Status == history.Completed):
 			j.complain(errorIsAskedFor, "%s is %v: %v", id, r.Status, reprise.ErrorOf(reprise.JSON, r.Failure))
 		}
 	}
-}
-
-// leftUndoFailed reports whether a saga could not undo a step in code that the function of the run has left behind.
-func (j judge) leftUndoFailed(r run) bool {
-	return slices.ContainsFunc(j.requests, func(q request) bool {
-		saw := r.seen[q.Path]
-		return q.undo && !q.succeeded() && q.instance == r.ID && saw != nil && saw.ToCheck && saw.Saga != r.job.Path && j.steps.around(saw.Saga, leaving...)
-	})
 }
 
 func (j judge) cause(r run, s Step, saw *sight) {
