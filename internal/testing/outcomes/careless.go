@@ -121,6 +121,7 @@ func (f frame) unawaited(s Step) func(*reprise.Orchestration) {
 // but not for the steps, and does not remove the handler.
 func (f frame) handle(o *reprise.Orchestration, s Step) error {
 	saw := f.seen.of(s.Path)
+	f.block = nil
 	updateOf(s).Handle(o, func(receipt) (receipt, error) {
 		if saw.Receipt == "" {
 			saw.Receipt = receipt(fmt.Sprint(s.Path, "#", o.Now().UnixMicro()))

@@ -353,5 +353,23 @@ func TestRunParksForThePaceOfAHedge(t *testing.T) {
 
 func TestUndoFailsAfterTheFunctionHasSucceeded(t *testing.T) {
 	saga := Step{Do: Saga, Steps: []Step{step(Charge, UndoLost, AnswerLost)}}
-	check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{saga}}}}}})
+	handler := Step{Do: Handler, Steps: []Step{saga}}
+	for _, steps := range [][]Step{
+		{handler},
+		{step(Charge), step(Mail, NoUndo), handler},
+		{step(Charge), handler, step(Continue), step(Mail, NoUndo)},
+	} {
+		check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{{Steps: steps}}})
+	}
+}
+
+// sleepsAfterTheReturn leaves a sleep to a block, while the run waits for a slow call that it has forgotten.
+func sleepsAfterTheReturn(in Feature) Program {
+	return Program{Steps: []Step{step(Charge, Held, NoUndo, Forgotten), {Do: in, Steps: []Step{step(Sleep)}}}}
+}
+
+func TestSleepsThatOutlastTheFunction(t *testing.T) {
+	for _, in := range []Feature{Background, Handler} {
+		check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{sleepsAfterTheReturn(in)}})
+	}
 }

@@ -72,6 +72,10 @@ var bugs = []plantedBug{
 		"wait(s.isEmpty)", "if !BUG { wait(s.isEmpty) }", []Rule{blockWaits}, nil},
 	{"a finishing block refuses the work of an update", "blocks.go",
 		"!b.mayGoOn(in)", "(BUG || !b.mayGoOn(in))", []Rule{owedIsFinished}, features{Handler}},
+	{holdsBackground, "duties.go",
+		"&& !s.inBackgroundOf(block)", "&& (BUG || !s.inBackgroundOf(block))", []Rule{timerKeepsTime}, features{Edition2, Careless}},
+	{holdsHandler, "duties.go",
+		"return b.duty.accepted > block.born", "return !BUG && b.duty.accepted > block.born", []Rule{timerKeepsTime}, features{Edition2, Careless}},
 	{"a deadline overtakes earlier messages", "future.go",
 		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}, nil},
 	{"late messages beat a deadline that is set again", "order.go",
@@ -124,11 +128,15 @@ const (
 	restartsChild = "a purged child starts anew"
 	forgetsLock   = "a rewind goes back into a critical section"
 	resendsCall   = "a rewind sends an unanswered call again"
+
+	holdsBackground = "a finishing block holds back a sleep in the background"
+	holdsHandler    = "a finishing block holds back a sleep for an update"
 )
 
 // programForBug has the programs for the bugs that few seeds meet, or none.
 var programForBug = map[string]Program{
 	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
+	holdsBackground: sleepsAfterTheReturn(Background), holdsHandler: sleepsAfterTheReturn(Handler),
 }
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
