@@ -210,16 +210,20 @@ func toEnd(o *Orchestration, fn func() (any, error)) (out any, err error) {
 // returns the error of the orchestrator: err, and what the coroutines could not undo. From edition 2 on, the status names
 // those steps, and a success stands: to fail now would undo the sagas around work that is complete.
 func (o *Orchestration) endCoroutines(err error) error {
+	waited := false
 	o.h.EndCoroutines(func() {
-		o.returned = true
+		o.returned, waited = true, true
 		o.root.cancel(errReturned)
 	}, o.logLatePanic)
+	if waited {
+		o.nameAbandonedSteps()
+	}
 	o.undoStragglers(err)
 	if o.root.finishing = nil; o.root.err == errReturned {
 		o.root.err = nil // the orchestration itself was not canceled
 	}
 	switch {
-	case o.notUndone == nil, o.edition2() && o.succeeds(&err):
+	case o.notUndone == nil, o.edition2() && (err == nil || IsContinueAsNew(searchable(err))) && o.succeeds(&err):
 		return err
 	case IsContinueAsNew(err):
 		return o.notUndone

@@ -7,10 +7,22 @@ import (
 )
 
 // The cluster may end a run without its code: after a termination, or for a limit. Then it names the steps that sagas
-// would have undone, and the open activities. Nothing here decides anything.
+// would have undone, and the open activities. Likewise, a run may end without a coroutine that nothing can wake.
+// Nothing here decides anything.
 
 // errOverrun replaces the success of a run that must fail; see [engine.Handle.MustFail].
 var errOverrun = errors.New("its result was dropped")
+
+// standingStep is a step that its saga would undo.
+type standingStep struct {
+	what string
+	// future is nil for [Saga.Add].
+	future *future
+	// by is the branch that has to keep or undo it.
+	by *branch
+	// release says that it needs no undo any more.
+	release func()
+}
 
 // keepInForce tells the engine of the newest steps, as far as it does not know them.
 func (s *Saga) keepInForce(o *Orchestration) {
@@ -26,11 +38,11 @@ func (s *Saga) keepInForce(o *Orchestration) {
 func (step *sagaStep) keepInForce(o *Orchestration) {
 	f := step.future
 	if f == nil {
-		step.inForce = o.h.KeepInForce(nil, step.what)
+		step.stand(o, o.h.KeepInForce(nil, step.what))
 		return
 	}
-	release := o.h.KeepInForce(f.step, step.what)
-	step.inForce = release
+	step.stand(o, o.h.KeepInForce(f.step, step.what))
+	release := step.inForce.release
 	ended := func() {
 		remote, failed := f.err.(*RemoteError)
 		if f.err != nil && (!f.begun || f.trail.harmless() || failed && !f.trail.unclear && !remote.failure.OutcomeUnclear()) {
@@ -44,11 +56,52 @@ func (step *sagaStep) keepInForce(o *Orchestration) {
 	}
 }
 
+// stand notes that the step is in force, until it is released.
+func (step *sagaStep) stand(o *Orchestration, release func()) {
+	standing := &standingStep{what: step.what, future: step.future, by: o.branch(), release: release}
+	if step.inForce = standing; !o.edition2() {
+		return
+	}
+	if o.standing == nil {
+		o.standing = make(map[*standingStep]moment)
+	}
+	o.standing[standing] = nextMoment()
+	standing.release = func() {
+		delete(o.standing, standing)
+		release()
+	}
+}
+
+// leaveSteps says which branch has to keep or undo the steps from now on.
+func leaveSteps(to *branch, steps []sagaStep) {
+	for _, step := range steps {
+		if step.inForce != nil {
+			step.inForce.by = to
+		}
+	}
+}
+
+// nameAbandonedSteps names the steps of the coroutines that have not ended although the run has waited for them.
+func (r *running) nameAbandonedSteps() {
+	for _, step := range byAge(r.standing) {
+		if step.by == &r.main || step.by.home.exited {
+			continue
+		}
+		named := history.StepToCheck{Step: step.what, TaskID: history.NoID, Cause: history.NotUndone}
+		if f := step.future; f != nil {
+			f.withdrawCheck()
+			named.TaskID = f.taskID
+		}
+		r.askForCheck(named, nil)
+		step.release()
+	}
+}
+
 // releaseSteps says that steps need no undo any more.
 func releaseSteps(steps ...sagaStep) {
 	for _, step := range steps {
 		if step.inForce != nil {
-			step.inForce()
+			step.inForce.release()
 		}
 	}
 }

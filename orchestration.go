@@ -65,6 +65,8 @@ type running struct {
 	cleanupErrors []error
 	// checks has the steps that a person must check.
 	checks map[*check]moment
+	// standing has the steps that sagas would undo, from edition 2 on.
+	standing map[*standingStep]moment
 	// failed is true once the error of the run is final.
 	failed bool
 	// straggling has the sagas that got further steps after their undo had begun.

@@ -77,6 +77,9 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 			h.ContinueAsNew(next.input, next.version)
 			return nil, nil
 		}
+		if err == nil && o.continues && o.edition2() { // earlier editions fail below, and undo nothing
+			err = errNotReturned
+		}
 		if err != nil && o.succeeded && len(o.kept) > 0 && h.Corrected(patches.UndoesAfterSuccess) {
 			engine.CallUser(func() { err = o.undoKept(err) })
 		} else if err != nil {

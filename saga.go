@@ -56,8 +56,8 @@ type sagaStep struct {
 	undo   func(o *Orchestration) error
 	// straggler is true if it was added after the saga had failed.
 	straggler bool
-	// inForce takes the step out of those that a forced end names; nil if it has not been among them.
-	inForce func()
+	// inForce is nil until the step is among those that a forced end names.
+	inForce *standingStep
 }
 
 // Doer can be a step of a [Saga]: an [Activity], an [Orchestrator], or an [Action], which has options
@@ -225,8 +225,9 @@ func (s *Saga) Undo(o *Orchestration, step Awaitable) error {
 // adds the steps to *err that a person must check.
 //
 // Compensate runs to the end even if the orchestration is canceled. If a step cannot be
-// undone, it continues with the others and joins a *[CompensationError] to *err. It undoes
-// nothing if the orchestration continues as new, or is terminated.
+// undone, it continues with the others and joins a *[CompensationError] to *err. From edition 2
+// on, the status also names the step, even if the run completes. Compensate undoes nothing if
+// the orchestration continues as new, or is terminated.
 func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// In a deferred function of the user, recover returns nil, and the panic goes on after
 	// that function. It also returns nil while the execution is unloaded.
@@ -248,6 +249,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		s.failure = nil
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
+			leaveSteps(&o.main, s.steps)
 		} else {
 			releaseSteps(s.steps...)
 		}
@@ -361,6 +363,7 @@ func (s *Saga) beginUndo(o *Orchestration) engine.Undoing {
 // undoSteps waits for the steps and undoes them, newest first. It adds those to failed that it cannot undo.
 func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaStep, failed *CompensationError) {
 	o.scope.undoes = o.edition2()
+	leaveSteps(o.branch(), steps)
 	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {
