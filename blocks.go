@@ -215,10 +215,10 @@ func (o *Orchestration) endCoroutines(err error) error {
 		o.returned, waited = true, true
 		o.root.cancel(errReturned)
 	}, o.logLatePanic)
+	o.undoStragglers(err)
 	if waited {
 		o.nameAbandonedSteps()
 	}
-	o.undoStragglers(err)
 	if o.root.finishing = nil; o.root.err == errReturned {
 		o.root.err = nil // the orchestration itself was not canceled
 	}

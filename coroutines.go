@@ -20,7 +20,7 @@ import (
 // all coroutines wait for each other, the orchestrator panics with the lines where they
 // wait. Neither can happen once the orchestrator has returned: a panic then parks the run or
 // is logged, and the run ends without a coroutine that nothing can wake. From edition 2 on,
-// the status names the steps that the sagas of such a coroutine have not undone.
+// the status names what the sagas of such a coroutine have not undone, as after a termination.
 //
 // A few hundred coroutines are cheap. For thousands of items, use [Map] or sub-orchestrations.
 func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }

@@ -18,7 +18,7 @@ type standingStep struct {
 	what string
 	// future is nil for [Saga.Add].
 	future *future
-	// by is the branch that has to keep or undo it.
+	// by has to keep or undo it, or else a branch that has started by.
 	by *branch
 	// release says that it needs no undo any more.
 	release func()
@@ -32,6 +32,9 @@ func (s *Saga) keepInForce(o *Orchestration) {
 	}
 	for i := first; i < len(s.steps); i++ {
 		s.steps[i].keepInForce(o)
+	}
+	if s.keeper != nil {
+		leaveSteps(s.keeper, s.steps[first:])
 	}
 }
 
@@ -84,7 +87,7 @@ func leaveSteps(to *branch, steps []sagaStep) {
 // nameAbandonedSteps names the steps of the coroutines that have not ended although the run has waited for them.
 func (r *running) nameAbandonedSteps() {
 	for _, step := range byAge(r.standing) {
-		if step.by == &r.main || step.by.home.exited {
+		if !r.waitsInVain(step.by) {
 			continue
 		}
 		named := history.StepToCheck{Step: step.what, TaskID: history.NoID, Cause: history.NotUndone}
@@ -95,6 +98,16 @@ func (r *running) nameAbandonedSteps() {
 		r.askForCheck(named, nil)
 		step.release()
 	}
+}
+
+// waitsInVain reports whether a coroutine is left at the end of the run: b, or one from which b stems.
+func (r *running) waitsInVain(b *branch) bool {
+	for ; b != nil && b != &r.main; b = b.starter {
+		if !b.home.exited {
+			return true
+		}
+	}
+	return false
 }
 
 // releaseSteps says that steps need no undo any more.

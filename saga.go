@@ -46,6 +46,8 @@ type Saga struct {
 	panics int
 	// o is nil while the saga has only functions of Add, which gets none.
 	o *Orchestration
+	// keeper is the branch in which it has succeeded, or nil. Steps that come later belong to that branch.
+	keeper *branch
 }
 
 // sagaStep is a step, or a function given to [Saga.Add].
@@ -246,10 +248,10 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		s.finish(o)
 	}
 	if succeeds() {
-		s.failure = nil
+		s.failure, s.keeper = nil, o.branch()
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
-			leaveSteps(&o.main, s.steps)
+			leaveSteps(s.keeper, s.steps)
 		} else {
 			releaseSteps(s.steps...)
 		}

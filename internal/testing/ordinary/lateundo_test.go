@@ -67,6 +67,11 @@ func TestUndoFailsInACoroutine(t *testing.T) {
 	})
 }
 
+// never waits for good, also after a cancellation.
+func never(o *orch) error {
+	return o.Shielded(func(o *orch) error { return o.WaitUntil(func() bool { return false }) })
+}
+
 // endless is an error that wraps itself.
 type endless struct{}
 
@@ -75,23 +80,33 @@ func (e endless) Unwrap() error { return e }
 
 // The saga of the orchestrator's own function is undone if, and only if, the run fails after that function has returned.
 func TestKeptSagaAfterLateWork(t *testing.T) {
+	undoFails := func(o *orch, _ *reprise.Saga) error { return extra(o) }
+	continues := func(o *orch, _ *reprise.Saga) error {
+		return errors.Join(steps(o, "slow"), o.Shielded(func(o *orch) error { return Story.ContinueAsNew(o, 1) }))
+	}
+	addsLate := func(o *orch, saga *reprise.Saga) error {
+		err := o.Shielded(func(o *orch) error { return steps(o, "gift") })
+		saga.OnFailure(o, "gift", func(o *orch) error { return say(o, "-gift") })
+		return errors.Join(err, never(o))
+	}
 	for name, c := range map[string]struct {
-		left            func(*orch) error
+		left            func(*orch, *reprise.Saga) error
 		returns         error
 		status, effects string
+		toCheck         int
 	}{
-		"an undo fails":                      {extra, nil, "Completed", "[pay extra]"},
-		"an undo fails after a broken error": {extra, errors.Join(endless{}), "Failed", "[pay extra -pay]"},
-		"a coroutine continues as new": {func(o *orch) error {
-			return errors.Join(steps(o, "slow"), o.Shielded(func(o *orch) error { return Story.ContinueAsNew(o, 1) }))
-		}, nil, "Failed", "[pay slow -pay]"},
+		"an undo fails":                      {undoFails, nil, "Completed", "[pay extra]", 1},
+		"an undo fails after a broken error": {undoFails, errors.Join(endless{}), "Failed", "[pay extra -pay]", 1},
+		"a coroutine continues as new":       {continues, nil, "Failed", "[pay slow -pay]", 0},
+		"a late step stands":                 {addsLate, nil, "Completed", "[pay gift]", 0},
+		"a late step is undone":              {addsLate, ErrDeclined, "Failed", "[pay -pay gift -gift]", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulated(t, func(t *testing.T, r *registry) {
 				effects := bindStory(r)
 				reprise.Bind(r, Story, func(o *orch, _ int) (_ none, err error) {
-					o.Go(func(o *orch) { _ = errors.Join(o.Sleep(time.Second), c.left(o)) })
 					var saga reprise.Saga
+					o.Go(func(o *orch) { _ = errors.Join(o.Sleep(time.Second), c.left(o, &saga)) })
 					defer saga.Compensate(o, &err)
 					if _, err := reprise.Step(o, &saga, Quick, Undo, "pay").Await(o); err != nil {
 						return none{}, err
@@ -103,7 +118,9 @@ func TestKeptSagaAfterLateWork(t *testing.T) {
 				})
 				n := reprisetest.Start(t, r)
 				_, err := run(t, n.Client(), Story, "story", 0).Result(within(t, time.Hour))
-				expect(t, fmt.Sprint("status after ", err), get(n.Client().Status(t.Context(), "story"))(t).Status, c.status)
+				in := get(n.Client().Status(t.Context(), "story"))(t)
+				expect(t, fmt.Sprint("status after ", err), in.Status, c.status)
+				expect(t, fmt.Sprint("number of ", in.ToCheck), len(in.ToCheck), fmt.Sprint(c.toCheck))
 				expect(t, "effects", effects.all(), c.effects)
 			})
 		})
@@ -112,9 +129,6 @@ func TestKeptSagaAfterLateWork(t *testing.T) {
 
 // A run ends without a coroutine that nothing can wake. The status names what the sagas of that coroutine have left.
 func TestAbandonedCoroutineHasASaga(t *testing.T) {
-	never := func(o *orch) error {
-		return o.Shielded(func(o *orch) error { return o.WaitUntil(func() bool { return false }) })
-	}
 	leaves := func(end error, fn func(*orch, *reprise.Saga) error) func(*orch) error {
 		return func(o *orch) error {
 			o.Go(func(o *orch) { _ = inSaga(fn)(o) }) // it never returns
@@ -137,12 +151,30 @@ func TestAbandonedCoroutineHasASaga(t *testing.T) {
 		},
 		"before the undo": {code: leaves(nil, beforeTheUndo), end: "Completed 5s", effects: "pay", toCheck: pay},
 		"after a failure": {code: leaves(ErrDeclined, beforeTheUndo), end: "Failed 5s outcome_unknown+declined", effects: "pay", toCheck: pay},
+		"with a step of another coroutine": {
+			code: leaves(nil, func(o *orch, saga *reprise.Saga) error {
+				o.Go(func(o *orch) { reprise.Step(o, saga, Quick, Undo, "wrap") })
+				return never(o)
+			}),
+			end: "Completed 5s", effects: "pay wrap", toCheck: pay + " " + pay,
+		},
 		"that has succeeded": {
 			code: func(o *orch) error {
 				o.Go(func(o *orch) { _ = errors.Join(inSaga(func(*orch, *reprise.Saga) error { return nil })(o), never(o)) })
 				return o.Sleep(5 * time.Second)
 			},
 			end: "Completed 5s", effects: "pay",
+		},
+		"that gets a step after its success": {
+			code: inSaga(func(o *orch, saga *reprise.Saga) error {
+				o.Go(func(o *orch) {
+					err := steps(o, "gift")
+					saga.OnFailure(o, "gift", never)
+					_ = errors.Join(err, never(o))
+				})
+				return o.Sleep(5 * time.Second)
+			}),
+			end: "Completed 10s", effects: "pay gift",
 		},
 		"that belongs to the orchestrator": {
 			code: inSaga(func(o *orch, saga *reprise.Saga) error {
