@@ -37,3 +37,27 @@ func TestAnEventFromAfterTheEndOvertakesAStep(t *testing.T) {
 		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B")
 	})
 }
+
+// The redo takes the run back to before the fallback. The code asks for that only after the redone step, and the first card
+// must wait until then.
+func TestAFallbackBehindARedoOvertakesAStep(t *testing.T) {
+	code := func(w *outage, o *orch) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		first, patience := w.start(o, "pay:A!!"), o.Timer(2*time.Second)
+		if _, err := reprise.Step(o, &saga, w.steps["ship"], w.refund, "1").Await(o); err != nil {
+			return err
+		}
+		if _, err := patience.Await(o); err != nil || first.Done() {
+			return cmp.Or(err, errorOf(first.Await(o)))
+		}
+		return errors.Join(w.do(o, "mail:B"), errorOf(first.Await(o)))
+	}
+	parks := rewound{"undone=redo", "parked: pay overtaken", "mail:B refund:1 ship:1 ship:1"}
+	for name, decided := range map[string]rewound{
+		"runs again":   {"run-again=pay", "Completed", "mail:B pay:A refund:1 ship:1 ship:1"},
+		"stays failed": {"keep-failure=pay", "Failed", "mail:B refund:1 refund:1 ship:1 ship:1"},
+	} {
+		t.Run(name, rewindStory{forms: []string{asActivity, asChild}, code: code, rewinds: []rewound{parks, decided}}.run)
+	}
+}

@@ -184,6 +184,9 @@ func (w *Plan) markSteps() {
 		default:
 			m.woken = order.wokenFrom(next)
 		}
+		if !s.completed() && (s[0].Undo == nil || m.IsForgottenUndo()) { // a redo may put the cut before its fallback
+			m.after = min(m.after, m.woken)
+		}
 		wokenLater := order.wokenFrom(max(end, w.Cut)) != never
 		m.reordered = (last.Void || last.Failed()) && wokenLater
 		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
