@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -60,4 +61,30 @@ func TestAFallbackBehindARedoOvertakesAStep(t *testing.T) {
 	} {
 		t.Run(name, rewindStory{forms: []string{asActivity, asChild}, code: code, rewinds: []rewound{parks, decided}}.run)
 	}
+}
+
+// The result of a third step has started the second. The first outlasts its grace, so nobody knows that it would have acted.
+func TestAStepWithoutAnOutcomeMayHaveBeenReplaced(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		card := activity(r, "card", func(context.Context, none) (none, error) {
+			if !w.repaired.Load() {
+				time.Sleep(time.Minute) // of simulated time, beyond the grace
+				return none{}, ErrDeclined
+			}
+			w.effects.add("card")
+			return none{}, nil
+		})
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			card.Start(o, none{})
+			return none{}, w.do(o, "mail:1", "pay:B", "ship:1!")
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(2 * time.Minute) // of simulated time, until the run has failed
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "ship")
+		expect(t, "the run", stateOf(t, c), "parked: card overtaken")
+		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B ship:1")
+	})
 }
