@@ -28,7 +28,7 @@ type Activity struct {
 	// LastFailure says how the last attempt failed, for people.
 	LastFailure string
 	Retry       *history.RetryPolicy // nil: one attempt
-	// LastFailed is the newest attempt whose failure was counted. Only attempts with a higher
+	// LastFailed is the newest attempt whose failure was counted, or whose token was refused. Only attempts with a higher
 	// fence belong to the present Attempt.
 	LastFailed history.Fence
 	// Options are those of the TaskScheduled event, with [Turn].Caller and [Record].Home. Nil: none.

@@ -156,6 +156,11 @@ func RecordMayHaveActed(s Store, of Address, taskID int32, a *Activity) {
 	a.update(s, of, taskID, func() { a.MayHaveActed = true })
 }
 
+// RecordRuledOut records that a lost attempt must not be adopted. It does not count as a failure.
+func RecordRuledOut(s Store, of Address, taskID int32, a *Activity, fence history.Fence) {
+	a.update(s, of, taskID, func() { a.LastFailed = fence })
+}
+
 // RecordOutside records that an attempt is completed from outside, and that it times out at limit.
 // With a zero limit it only times out without heartbeats, if the activity has a heartbeat timeout. It
 // returns the timers that were armed.

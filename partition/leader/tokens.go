@@ -119,7 +119,7 @@ func (q *request) attempt(l *loop, in *loadedInstance, t history.AttemptToken) (
 		q.postpone(l)
 		return nil, nil
 	case a == nil:
-		return nil, q.refuseStale(l, in, t.TaskID)
+		return nil, q.refuseStale(l, in, t)
 	}
 	return a, nil
 }
@@ -165,13 +165,38 @@ func (q *request) postpone(l *loop) {
 }
 
 // refuseStale answers that an attempt is no longer needed, once what makes it so is committed.
-func (q *request) refuseStale(l *loop, in *loadedInstance, taskID int32) error {
-	if a := in.attempts[taskID]; a != nil && a.state == attemptFinished {
-		if err := l.instances.store(in); err != nil {
-			return err
-		}
+func (q *request) refuseStale(l *loop, in *loadedInstance, t history.AttemptToken) (err error) {
+	if a := in.attempts[t.TaskID]; a != nil && a.state == attemptFinished {
+		err = l.instances.store(in)
+	} else {
+		err = l.activities.ruleOut(in, t)
+	}
+	if err != nil {
+		return err
 	}
 	l.stats.StaleResults++
 	l.answers.conclude(q, StartAnswer{}, ErrStale)
 	return nil
+}
+
+// ruleOut keeps later leaders from adopting an attempt that this one has given up. They would wait for a completion by
+// its token, which its owner does not send again after a refusal.
+func (ac *activities) ruleOut(in *loadedInstance, t history.AttemptToken) (err error) {
+	if in.record == nil || in.record.Status.Ended() || in.record.Execution != t.Execution || t.Fence.Epoch > ac.epoch {
+		return nil
+	}
+	var row *partition.Activity
+	if a := in.attempts[t.TaskID]; a != nil {
+		row = a.row
+	} else if row, err = ac.pendingRow(in, t.TaskID); err != nil || row == nil {
+		return err
+	}
+	if !row.Outside.IsZero() || t.Fence.Compare(row.LastFailed) <= 0 {
+		return nil
+	}
+	if row.HasWriter() && row.Writing.Fence == t.Fence {
+		err = ac.retractLost(in.ref, t.TaskID, row)
+	}
+	partition.RecordRuledOut(&ac.state, in.addr, t.TaskID, row, t.Fence)
+	return err
 }

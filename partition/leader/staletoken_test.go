@@ -1,0 +1,76 @@
+package leader
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A leader does not reach the node of an attempt, and refuses its token. If the next leader adopted that attempt, it would
+// wait for a completion that nobody sends again.
+func TestARefusedTokenStaysRefused(t *testing.T) {
+	completes := func(s *story, token history.AttemptToken) error {
+		return s.leader.CompleteByToken(s.t.Context(), CompleteRequest{Token: token})
+	}
+	beats := func(s *story, token history.AttemptToken) error {
+		return s.leader.HeartbeatByToken(s.t.Context(), HeartbeatRequest{Token: token})
+	}
+	for name, c := range map[string]struct {
+		ask                       func(*story, history.AttemptToken) error
+		writes, early, sameLeader bool
+	}{
+		"a completion":              {ask: completes},
+		"a heartbeat":               {ask: beats},
+		"during the survey":         {ask: completes, early: true},
+		"of an attempt that writes": {ask: completes, early: true, writes: true},
+		"after the node was lost":   {ask: completes, sameLeader: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newStory(t)
+				defer s.close()
+				s.lead()
+				id := s.startWriters("a", 1)[0]
+				if c.writes {
+					s.leader.WriteStreams([]Writes{{Attempt: id, Written: oneItem("s", 1)}}, func([]WriteVerdict, error) {})
+					s.take()
+				}
+				survey := make(chan struct{})
+				if c.sameLeader {
+					s.leader.AttemptsLost("n1", []AttemptID{id})
+				} else {
+					s.crash()
+					if c.early {
+						s.nodes.hold = survey
+					}
+					s.lead()
+				}
+				s.take()
+				answer := make(chan error)
+				go func() {
+					answer <- c.ask(s, history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence})
+				}()
+				s.take()
+				close(survey)
+				if err := <-answer; !errors.Is(err, ErrStale) {
+					t.Fatalf("the token got %v", err)
+				}
+				s.take()
+
+				s.crash()
+				s.nodes.survey = []AttemptID{id}
+				s.lead()
+				s.leader.Complete(ActivityResult{Attempt: id, Pending: true}, func(err error) { s.heard("pending: %v", err) })
+				if told := s.take(); !strings.Contains(told, "pending: "+ErrStale.Error()) || !strings.Contains(told, "dispatch a#0") {
+					t.Errorf("the attempt was not replaced:\n%s", told)
+				}
+				if violations := s.check(t); violations != "" {
+					t.Error(violations)
+				}
+			})
+		})
+	}
+}
