@@ -88,3 +88,21 @@ func TestAStepWithoutAnOutcomeMayHaveBeenReplaced(t *testing.T) {
 		expect(t, "the effects", strings.Join(sorted(w.effects.all()), " "), "mail:1 pay:B ship:1")
 	})
 }
+
+// The rewind goes back into a back-off, which begins anew. The next try comes long after the code has claimed all steps.
+func TestAReplacedStepIsNotRetriedAfterANewBackOff(t *testing.T) {
+	code := func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(time.Second/2), w.do(o, "mail:B")); err != nil {
+			return err
+		}
+		return errorOf(first.Await(o))
+	}
+	parks := rewound{"from=4", "parked: pay overtaken", "mail:B"}
+	for name, decided := range map[string]rewound{
+		"runs again":   {"run-again=pay", "Completed", "mail:B pay:A"},
+		"stays failed": {"keep-failure=pay", "Failed", "mail:B"},
+	} {
+		t.Run(name, rewindStory{forms: []string{asActivity}, code: code, rewinds: []rewound{parks, decided}}.run)
+	}
+}
