@@ -11,7 +11,7 @@ import (
 // A panic runs deferred functions before anybody can recover it. These may wait, which would record the episode, or
 // run a local activity. So an execution that parks on a panic looks at the stack before both.
 //
-// Replay never stops for a panic. If the history has a decision that the code makes during one, the run has begun to
+// Replay never stops for a panic. If the history has a step that the code starts during one, the run has begun to
 // fail, and goes on with that. Otherwise the panic may be new, and stops the first episode beyond the history.
 
 // ParkedPanic is the error of an episode in which the code has panicked after [Handle.ParkOnPanic].
@@ -126,12 +126,22 @@ func (x *Execution) parksFailure(f *history.Failure) bool {
 
 // notePanicDecides is called for each decision of the code. On replay, the history has that decision.
 func (x *Execution) notePanicDecides(decision history.Body) {
-	if timer, ok := decision.(*history.TimerCreated); ok && timer.Step != nil {
-		return // a saga waits for its steps after an error, too
-	}
-	if x.replay.active && x.notePanic(nil) && !x.current.panic.waits {
+	if x.replay.active && !endsWork(decision) && x.notePanic(nil) && !x.current.panic.waits {
 		x.current.panic.goesOn = true
 	}
+}
+
+// endsWork reports whether a decision cancels work or waits for its end. Code does that after an error, too, so it does
+// not show that the history has a panic.
+func endsWork(decision history.Body) bool {
+	switch d := decision.(type) {
+	case *history.TimerCreated:
+		return d.Step != nil
+	case *history.TimerCanceled, *history.TaskCanceled, *history.TaskCancelRequested,
+		*history.SubOrchestrationInstanceCanceled, *history.EntityOperationCanceled:
+		return true
+	}
+	return false
 }
 
 // panicForLimit panics in a way that never parks, because no deployment changes a limit.

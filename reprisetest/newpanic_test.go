@@ -1,0 +1,82 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
+)
+
+// A saga has canceled its work because of an error that the run will handle. A bad release panics at that place, and so
+// cancels the same work. That must not pass for a panic which the history already has.
+func TestANewPanicParksWhileASagaCancels(t *testing.T) {
+	wrap := reprise.NewActivity[reprise.None, reprise.None]("wrap")
+	unwrap := reprise.NewActivity[reprise.None, reprise.None]("unwrap")
+	order := reprise.NewOrchestrator[reprise.None, string]("order")
+	errSoldOut := errors.New("sold out")
+	for name, beside := range map[string]func(*reprise.Orchestration){
+		"a step":             func(*reprise.Orchestration) {},
+		"a step and a timer": func(o *reprise.Orchestration) { o.Go(func(o *reprise.Orchestration) { _ = o.Sleep(time.Hour) }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var bad atomic.Bool
+				var undone atomic.Int32
+				gift := func(o *reprise.Orchestration) (err error) {
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					reprise.Step(o, &saga, wrap, unwrap, reprise.None{})
+					beside(o)
+					err = errors.Join(o.Sleep(time.Second), errSoldOut)
+					//reprisevet:ignore it stands for a deployment
+					if bad.Load() {
+						panic("a bug")
+					}
+					return err
+				}
+				r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+				reprise.Bind(r, wrap, func(context.Context, reprise.None) (reprise.None, error) {
+					time.Sleep(10 * time.Second) // of simulated time, so that the saga waits
+					return reprise.None{}, nil
+				})
+				reprise.Bind(r, unwrap, func(context.Context, reprise.None) (reprise.None, error) {
+					undone.Add(1)
+					return reprise.None{}, nil
+				})
+				reprise.Bind(r, order, func(o *reprise.Orchestration, _ reprise.None) (string, error) {
+					if err := gift(o); !errors.Is(err, errSoldOut) {
+						return "", err
+					}
+					return "without a gift", nil
+				})
+				n, ctx := reprisetest.Start(t, r, reprisetest.MayPark()), t.Context()
+				h, err := client.Run(ctx, n.Client(), order, reprise.None{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second) // of simulated time, until the saga has canceled its work
+				bad.Store(true)
+				n.Crash()
+				time.Sleep(time.Minute) // of simulated time, until the step has ended
+				if in, err := n.Client().Status(ctx, h.ID()); err != nil || in.Status != history.Running || undone.Load() > 0 {
+					t.Fatalf("with the bad release, the run is %v after %d undos; %v", in.Status, undone.Load(), err)
+				}
+				bad.Store(false)
+				if err := errors.Join(n.Client().Suspend(ctx, h.ID(), "repaired"), n.Client().Resume(ctx, h.ID(), "repaired")); err != nil {
+					t.Fatal(err)
+				}
+				if got, err := h.Result(ctx); err != nil || got != "without a gift" || undone.Load() != 1 {
+					t.Errorf("after the repair: %q, %d undos; %v", got, undone.Load(), err)
+				}
+			})
+		})
+	}
+}
