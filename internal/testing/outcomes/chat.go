@@ -229,6 +229,7 @@ func (j judge) chat() {
 	owed := false // a run that completes must have taken one of the missing
 	for _, s := range j.sent {
 		switch n := len(heard[s.Path]); {
+		case mayHaveTaken.excuses(n == 1 && j.effects[heard[s.Path][0]].life > 0 && j.metLostTurn(s)):
 		case n > 1 || n > 0 && s.err != nil:
 			j.complain(messageCountsOnce, "%s was received %d times, and its sender got the error %v", s.Path, n, s.err)
 		case s.err != nil && s.Do != Raise && end.Status == history.Completed && j.life() == 0:
@@ -271,4 +272,9 @@ func (j judge) chat() {
 	if shown < len(missing) || shown > len(missing)+len(unsure) || owed && end.Status == history.Completed {
 		j.complain(messageCountsOnce, "%s is %v with %d untaken or dropped events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
 	}
+}
+
+// metLostTurn reports whether the caller of an update was told that it may have had an effect, after a host was lost.
+func (j judge) metLostTurn(s sending) bool {
+	return s.Do == RunAndUpdate && errors.Is(s.err, client.ErrEnded) && !errors.Is(s.err, client.ErrNotTaken) && j.hostLost(s.from, s.to)
 }

@@ -34,6 +34,7 @@ const (
 	successAtOnce   limit = "A call returns its success at once, even if an earlier attempt still runs."
 	canceledCodec   limit = "A canceled activity does not wait for its codec, so an outage leaves its outcome unknown."
 	endsWithBlock   limit = "A sleep that comes due after the function of its block has returned ends only with the block, and returns `ErrCanceled`."
+	mayHaveTaken    limit = "A rewind lets the code go on with an update that it may have taken, even if the caller has got `ErrEnded`."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
 )
 
