@@ -77,7 +77,7 @@ func (h *Handle) ParksInsteadOfUndo(v any) bool {
 	}
 	// Cleanup that runs on every path fits the history with a new panic, too. That must not begin an undo.
 	p := &x.current.panic
-	p.goesOn, p.undoes = p.goesOn && (p.undoes || x.replay.active), true
+	p.goesOn, p.undoes = p.goesOn && p.undoes, true
 	parks := x.stopForPanic()
 	if parks && v != nil { // the code would go on as if nothing had happened
 		x.blockForever()

@@ -20,11 +20,24 @@ import (
 func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 	wrap := reprise.NewActivity[reprise.None, reprise.None]("wrap")
 	unwrap := reprise.NewActivity[reprise.None, reprise.None]("unwrap")
+	audit := reprise.NewActivity[reprise.None, reprise.None]("audit")
 	order := reprise.NewOrchestrator[reprise.None, string]("order")
 	errSoldOut := errors.New("sold out")
-	for name, beside := range map[string]func(*reprise.Orchestration){
-		"a step":             func(*reprise.Orchestration) {},
-		"a step and a timer": func(o *reprise.Orchestration) { o.Go(func(o *reprise.Orchestration) { _ = o.Sleep(time.Hour) }) },
+	shelf := reprise.NewEntity[int]("shelf").Key("gifts")
+	type code = func(*reprise.Orchestration) error
+	for name, around := range map[string]func(*reprise.Orchestration, code) error{
+		"a step": func(o *reprise.Orchestration, fails code) error { return fails(o) },
+		"a step and a timer": func(o *reprise.Orchestration, fails code) error {
+			o.Go(func(o *reprise.Orchestration) { _ = o.Sleep(time.Hour) })
+			return fails(o)
+		},
+		"after a cleanup": func(o *reprise.Orchestration, fails code) error {
+			defer func() { _, _ = audit.Call(o, reprise.None{}) }() // it cannot fail
+			return fails(o)
+		},
+		"after a critical section": func(o *reprise.Orchestration, fails code) error {
+			return reprise.Critical(o, reprise.Lock(shelf), func(*reprise.Section) error { return fails(o) })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -34,13 +47,16 @@ func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 					var saga reprise.Saga
 					defer saga.Compensate(o, &err)
 					reprise.Step(o, &saga, wrap, unwrap, reprise.None{})
-					beside(o)
-					err = errors.Join(o.Sleep(time.Second), errSoldOut)
-					//reprisevet:ignore it stands for a deployment
-					if bad.Load() {
-						panic("a bug")
+					if err := o.Sleep(time.Second); err != nil {
+						return err
 					}
-					return err
+					return around(o, func(*reprise.Orchestration) error {
+						//reprisevet:ignore it stands for a deployment
+						if bad.Load() {
+							panic("a bug")
+						}
+						return errSoldOut
+					})
 				}
 				r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
 				reprise.Bind(r, wrap, func(context.Context, reprise.None) (reprise.None, error) {
@@ -51,6 +67,7 @@ func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 					undone.Add(1)
 					return reprise.None{}, nil
 				})
+				reprise.Bind(r, audit, func(context.Context, reprise.None) (reprise.None, error) { return reprise.None{}, nil })
 				reprise.Bind(r, order, func(o *reprise.Orchestration, _ reprise.None) (string, error) {
 					if err := gift(o); !errors.Is(err, errSoldOut) {
 						return "", err
