@@ -25,7 +25,9 @@ func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, a
 func ScheduleRetry(s Store, a Address, taskID int32, activity *Activity, next time.Time, f *history.Failure, fence history.Fence) []Timer {
 	return activity.update(s, a, taskID, func() {
 		activity.Attempt++
-		activity.LastFailed = fence
+		if fence.Compare(activity.LastFailed) > 0 { // a newer attempt may have been ruled out
+			activity.LastFailed = fence
+		}
 		activity.NextAttempt = next
 		activity.LastFailure = FailureText(f)
 		activity.Outside, activity.OutsideDeadline, activity.OutsideLimit = history.Fence{}, time.Time{}, time.Time{}

@@ -50,9 +50,7 @@ func TestARefusedTokenStaysRefused(t *testing.T) {
 				}
 				s.take()
 				answer := make(chan error)
-				go func() {
-					answer <- c.ask(s, history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence})
-				}()
+				go func() { answer <- c.ask(s, tokenOf(id)) }()
 				s.take()
 				close(survey)
 				if err := <-answer; !errors.Is(err, ErrStale) {
@@ -73,4 +71,44 @@ func TestARefusedTokenStaysRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The leader has adopted the older of two attempts. Its failure must not bring the newer one back.
+func TestARefusedTokenOutlastsAnOlderAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStory(t)
+		defer s.close()
+		s.lead()
+		if _, err := s.leader.Start(t.Context(), StartRequest{Instance: ref("a"), Name: "with:attempts-2", Execution: "x"}); err != nil {
+			t.Fatal(err)
+		}
+		s.take()
+		older := s.nodes.given[0].Attempt
+		s.leader.AttemptsLost("n1", []AttemptID{older})
+		s.take()
+		newer := s.nodes.given[1].Attempt
+		leadWith := func(found AttemptID) {
+			s.crash()
+			s.nodes.survey = []AttemptID{found}
+			s.lead()
+			s.take()
+		}
+
+		leadWith(older)
+		if err := s.leader.CompleteByToken(t.Context(), CompleteRequest{Token: tokenOf(newer)}); !errors.Is(err, ErrStale) {
+			t.Fatalf("the token got %v", err)
+		}
+		s.leader.Complete(ActivityResult{Attempt: older, Failure: &history.Failure{Type: "error"}}, func(error) {})
+		s.take()
+
+		leadWith(newer)
+		s.leader.Complete(ActivityResult{Attempt: newer, Pending: true}, func(err error) { s.heard("pending: %v", err) })
+		if told := s.take(); !strings.Contains(told, "pending: "+ErrStale.Error()) {
+			t.Errorf("the attempt was adopted:\n%s", told)
+		}
+	})
+}
+
+func tokenOf(id AttemptID) history.AttemptToken {
+	return history.AttemptToken{Hub: id.Hub, Instance: id.Instance, Execution: id.Execution, TaskID: id.TaskID, Fence: id.Fence}
 }

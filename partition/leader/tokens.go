@@ -191,7 +191,7 @@ func (ac *activities) ruleOut(in *loadedInstance, t history.AttemptToken) (err e
 	} else if row, err = ac.pendingRow(in, t.TaskID); err != nil || row == nil {
 		return err
 	}
-	if !row.Outside.IsZero() || t.Fence.Compare(row.LastFailed) <= 0 {
+	if t.Fence.Compare(row.LastFailed) <= 0 {
 		return nil
 	}
 	if row.HasWriter() && row.Writing.Fence == t.Fence {
