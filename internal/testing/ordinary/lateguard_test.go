@@ -106,3 +106,16 @@ func TestAReplacedStepIsNotRetriedAfterANewBackOff(t *testing.T) {
 		t.Run(name, rewindStory{forms: []string{asActivity}, code: code, rewinds: []rewound{parks, decided}}.run)
 	}
 }
+
+// The back-off has ended before, so the code asks for the next try at once. An undo is no fallback.
+func TestAnUndoOvertakesNoRetry(t *testing.T) {
+	rewindStory{forms: []string{asActivity}, code: func(w *outage, o *orch) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		if _, err := reprise.Step(o, &saga, w.steps["mail"], w.refund, "1").Await(o); err != nil {
+			return err
+		}
+		paid := w.start(o, "pay:A?")
+		return cmp.Or(w.do(o, "ship:1!!"), errorOf(paid.Await(o)))
+	}, rewinds: []rewound{{"undone=keep", "Completed", "mail:1 pay:A refund:1 ship:1"}}}.run(t)
+}

@@ -193,8 +193,8 @@ func (w *Plan) markSteps() {
 			m.woken = min(m.woken, max(order.first[end], s.number()+1))
 		}
 		m.doubtful = askedAnew && m.woken != never
-		betweenTries := s.first().Row < w.Cut && !slices.ContainsFunc(s, w.IsResumed)
-		m.dormant = (betweenTries || !w.reruns(s)) && m.woken <= chains.lastBesides(s)
+		backsOffAnew := w.WaitsAgain != nil && s.first().Row < w.Cut && !slices.ContainsFunc(s, w.IsResumed)
+		m.dormant = (backsOffAnew || !w.reruns(s)) && m.woken <= chains.lastBesides(s)
 	}
 }
 
