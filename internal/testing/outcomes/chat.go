@@ -229,7 +229,7 @@ func (j judge) chat() {
 	owed := false // a run that completes must have taken one of the missing
 	for _, s := range j.sent {
 		switch n := len(heard[s.Path]); {
-		case mayHaveTaken.excuses(n == 1 && j.effects[heard[s.Path][0]].life > 0 && j.metLostTurn(s)):
+		case mayHaveTaken.excuses(n == 1 && j.effects[heard[s.Path][0]].life > 0 && j.rewoundSince(0) && j.metLostTurn(s)):
 		case n > 1 || n > 0 && s.err != nil:
 			j.complain(messageCountsOnce, "%s was received %d times, and its sender got the error %v", s.Path, n, s.err)
 		case s.err != nil && s.Do != Raise && end.Status == history.Completed && j.life() == 0:
