@@ -26,7 +26,7 @@ type sight struct {
 	// SagaFailed says that the step belongs to a saga that has failed, and ToCheck that its error calls for a person.
 	SagaFailed bool `json:",omitempty"`
 	ToCheck    bool `json:",omitempty"`
-	// Saga is the path of its saga, Place its number there, and GivenUp the time at which that saga failed.
+	// Saga is the path of its saga, Place its number there, and GivenUp the time at which its function failed.
 	Saga      string    `json:",omitempty"`
 	Place     int       `json:",omitempty"`
 	GivenUp   time.Time `json:",omitzero"`

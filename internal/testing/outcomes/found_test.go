@@ -373,3 +373,9 @@ func TestSleepsThatOutlastTheFunction(t *testing.T) {
 		check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{sleepsAfterTheReturn(in)}})
 	}
 }
+
+// The saga has succeeded, and rightly lets its steps run until the cancellation comes.
+func TestSagaFailsOnlyWhileItWaits(t *testing.T) {
+	late := Step{Do: Charge, With: features{Held, Stubborn, Forgotten}, Fates: []Fate{{Do: Cancel, At: Began}}}
+	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{step(Charge, Slow, Forgotten), late, step(Continue), step(Charge)}}}})
+}

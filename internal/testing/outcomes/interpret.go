@@ -130,8 +130,9 @@ func (f frame) inSaga(o *reprise.Orchestration, path string, body func(frame) ([
 	var end time.Time
 	func() {
 		defer f.saga.Compensate(o, &err)
-		kept, err = body(f)
-		end = door.QuietNow(o)
+		if kept, err = body(f); err != nil && !reprise.IsContinueAsNew(err) {
+			end = door.QuietNow(o)
+		}
 	}()
 	if f.saga.failed = err != nil && !reprise.IsContinueAsNew(err); f.saga.failed {
 		_, named := errors.AsType[*reprise.CompensationError](err)
