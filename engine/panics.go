@@ -46,7 +46,7 @@ type runningPanic struct {
 	found *ParkedPanic
 	// goesOn is true if it does not park, because the history has it, or because it reports a limit.
 	goesOn bool
-	// undoes is true if a saga has begun to undo steps because of it, or may do so.
+	// undoes is true if the history has an undo because of it, or if it reports a limit.
 	undoes bool
 	// waits is true while the coroutine waits. Decisions are then those of callbacks.
 	waits bool
@@ -77,7 +77,7 @@ func (h *Handle) ParksInsteadOfUndo(v any) bool {
 	}
 	// Cleanup that runs on every path fits the history with a new panic, too. That must not begin an undo.
 	p := &x.current.panic
-	p.goesOn, p.undoes = p.goesOn && p.undoes, true
+	p.goesOn = p.goesOn && p.undoes
 	parks := x.stopForPanic()
 	if parks && v != nil { // the code would go on as if nothing had happened
 		x.blockForever()
@@ -127,7 +127,8 @@ func (x *Execution) parksFailure(f *history.Failure) bool {
 // notePanicDecides is called for each decision of the code. On replay, the history has that decision.
 func (x *Execution) notePanicDecides(decision history.Body) {
 	if x.replay.active && !endsWork(decision) && x.notePanic(nil) && !x.current.panic.waits {
-		x.current.panic.goesOn = true
+		p := &x.current.panic
+		p.goesOn, p.undoes = true, p.undoes || x.current.purpose.undoes != nil
 	}
 }
 

@@ -35,6 +35,12 @@ func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 			defer func() { _, _ = audit.Call(o, reprise.None{}) }() // it cannot fail
 			return fails(o)
 		},
+		"after an empty saga and a cleanup": func(o *reprise.Orchestration, fails code) (err error) {
+			defer func() { _, _ = audit.Call(o, reprise.None{}) }() // it cannot fail
+			var empty reprise.Saga
+			defer empty.Compensate(o, &err)
+			return fails(o)
+		},
 		"after a critical section": func(o *reprise.Orchestration, fails code) error {
 			return reprise.Critical(o, reprise.Lock(shelf), func(*reprise.Section) error { return fails(o) })
 		},
