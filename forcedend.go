@@ -18,7 +18,7 @@ type standingStep struct {
 	what string
 	// future is nil for [Saga.Add].
 	future *future
-	// by has to keep or undo it, or else a branch that has started by.
+	// by is the branch that answers for it. The branches from which that one stems answer for it, too.
 	by *branch
 	// release says that it needs no undo any more.
 	release func()
@@ -87,7 +87,7 @@ func leaveSteps(to *branch, steps []sagaStep) {
 // nameAbandonedSteps names the steps of the coroutines that have not ended although the run has waited for them.
 func (r *running) nameAbandonedSteps() {
 	for _, step := range byAge(r.standing) {
-		if !r.waitsInVain(step.by) {
+		if !r.isAbandoned(step.by) {
 			continue
 		}
 		named := history.StepToCheck{Step: step.what, TaskID: history.NoID, Cause: history.NotUndone}
@@ -100,8 +100,8 @@ func (r *running) nameAbandonedSteps() {
 	}
 }
 
-// waitsInVain reports whether a coroutine is left at the end of the run: b, or one from which b stems.
-func (r *running) waitsInVain(b *branch) bool {
+// isAbandoned reports whether the run ends without b, or without a coroutine from which b stems.
+func (r *running) isAbandoned(b *branch) bool {
 	for ; b != nil && b != &r.main; b = b.starter {
 		if !b.home.exited {
 			return true

@@ -19,8 +19,8 @@ import (
 //   - A failed step waits for those that have followed the first failure, and an undone one for those after its undo.
 //     If the code asks for these while the step is still open, they cannot be its fallback.
 //   - That proves nothing if a timer or a message has woken the code in between, or if the code may have stopped
-//     wanting that step. Then the step is overtaken, and only the operator can let it run. So it also waits for
-//     the steps that would overtake it.
+//     wanting that step. Then the step is overtaken, and only the operator can let it run. A failed step therefore
+//     also waits until the steps that would overtake it are claimed.
 //   - A new step may be such a step with another input, if it has its name. So it is overtaken if the code goes on to
 //     other steps while it is held. And it may be the fallback of one, which it then overtakes.
 //   - The reply to an update must be claimed, too; see replies.go.

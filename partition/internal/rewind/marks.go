@@ -27,7 +27,8 @@ type Mark struct {
 	// reordered is set if a timer or a message has followed its outcome. Now it comes first.
 	reordered bool
 	// dormant is set for an overtaken step that has failed before the cut. The history does not say whether a timer is
-	// its back-off, so the code may ask for it at any time, or never; see [Mark.Reopen].
+	// its back-off, so the code may ask for it at any time, or never; see [Mark.Reopen]. The same holds if the rewind
+	// repeats a wait.
 	dormant bool
 	// doubtful is set for a step behind the cut that the code may have replaced, until it asks for it with the old input.
 	doubtful bool
