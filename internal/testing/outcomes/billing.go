@@ -65,6 +65,10 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 		return err
 	}
 	first := time.Now().Truncate(period).Add(period)
+	if left := time.Until(first); left < lag/10 { // the schedule would be created after its first time, and lose a step
+		pause(ctx, left)
+		first = first.Add(period)
+	}
 	timeOf := func(step int) time.Time { return first.Add(time.Duration(step) * period) }
 	spec := schedule.Spec{Name: o.name, Every: schedule.Duration(period), Until: timeOf(len(o.program.Steps)).Add(-lag), Target: schedule.Target{
 		Orchestration: billing.Name(), Template: fmt.Sprintf(`{"Program":%q,"First":%d,"Time":{{.Time.Unix}}}`, o.name, first.Unix()),
