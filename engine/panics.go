@@ -11,8 +11,9 @@ import (
 // A panic runs deferred functions before anybody can recover it. These may wait, which would record the episode, or
 // run a local activity. So an execution that parks on a panic looks at the stack before both.
 //
-// Replay never stops for a panic. If the history has a step that the code starts during one, the run has begun to
-// fail, and goes on with that. Otherwise the panic may be new, and stops the first episode beyond the history.
+// Replay never stops for a panic. If the history has an undo because of one, the run has begun to fail, and goes on
+// with that. Otherwise the panic may be new, and stops the first episode beyond the history. A cleanup that the history
+// has begun may finish first.
 
 // ParkedPanic is the error of an episode in which the code has panicked after [Handle.ParkOnPanic].
 type ParkedPanic struct {
@@ -44,13 +45,17 @@ type panicPolicy struct {
 // runningPanic is what is known of the panic that runs the deferred functions of a coroutine.
 type runningPanic struct {
 	found *ParkedPanic
-	// goesOn is true if it does not park, because the history has it, or because it reports a limit.
+	// goesOn is true if it does not park yet, because the history has a step during it, or because it reports a limit.
 	goesOn bool
 	// undoes is true if the history has an undo because of it, or if it reports a limit.
 	undoes bool
 	// waits is true while the coroutine waits. Decisions are then those of callbacks.
 	waits bool
 }
+
+// endCleanup is called before the panic fails or undoes something. Cleanup that runs on every path fits the history with
+// a new panic, too, so it does not allow that.
+func (p *runningPanic) endCleanup() { p.goesOn = p.goesOn && p.undoes }
 
 // ParkOnPanic makes a panic end its episode with a *[ParkedPanic], so that it decides nothing.
 func (h *Handle) ParkOnPanic() { h.x.panics.parks = true }
@@ -75,9 +80,7 @@ func (h *Handle) ParksInsteadOfUndo(v any) bool {
 	if !x.notePanic(v) {
 		return false
 	}
-	// Cleanup that runs on every path fits the history with a new panic, too. That must not begin an undo.
-	p := &x.current.panic
-	p.goesOn = p.goesOn && p.undoes
+	x.current.panic.endCleanup()
 	parks := x.stopForPanic()
 	if parks && v != nil { // the code would go on as if nothing had happened
 		x.blockForever()
@@ -87,7 +90,15 @@ func (h *Handle) ParksInsteadOfUndo(v any) bool {
 
 // parksPanic stops the execution if the running coroutine has a panic that parks, and reports that. v is the value
 // of the panic, or nil if the caller has not recovered it.
-func (x *Execution) parksPanic(v any) bool { return x.notePanic(v) && x.stopForPanic() }
+func (x *Execution) parksPanic(v any) bool {
+	if !x.notePanic(v) {
+		return false
+	}
+	if v != nil {
+		x.current.panic.endCleanup()
+	}
+	return x.stopForPanic()
+}
 
 // notePanic reports whether the running coroutine has a panic that may park.
 func (x *Execution) notePanic(v any) bool {
@@ -127,8 +138,8 @@ func (x *Execution) parksFailure(f *history.Failure) bool {
 // notePanicDecides is called for each decision of the code. On replay, the history has that decision.
 func (x *Execution) notePanicDecides(decision history.Body) {
 	if x.replay.active && !endsWork(decision) && x.notePanic(nil) && !x.current.panic.waits {
-		p := &x.current.panic
-		p.goesOn, p.undoes = true, p.undoes || x.current.purpose.undoes != nil
+		p, undo := &x.current.panic, x.current.purpose.undoes
+		p.goesOn, p.undoes = true, p.undoes || undo != nil && undo.AfterPanic
 	}
 }
 

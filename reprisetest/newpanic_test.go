@@ -103,3 +103,85 @@ func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 		})
 	}
 }
+
+// A deferred step is running after an error that the run will handle. A bad release panics at that place, and so starts
+// the same step. When that has ended, the panic must park the run.
+func TestANewPanicParksAfterACleanup(t *testing.T) {
+	wrap := reprise.NewActivity[reprise.None, reprise.None]("wrap")
+	audit := reprise.NewActivity[reprise.None, reprise.None]("audit")
+	gift := reprise.NewOrchestrator[reprise.None, reprise.None]("gift")
+	order := reprise.NewOrchestrator[reprise.None, string]("order")
+	errSoldOut := errors.New("sold out")
+	type code = func(*reprise.Orchestration)
+	for name, around := range map[string]func(*reprise.Orchestration, code) error{
+		"in the orchestrator": func(o *reprise.Orchestration, cleans code) error {
+			cleans(o)
+			return nil
+		},
+		"in a coroutine": func(o *reprise.Orchestration, cleans code) error {
+			o.Go(cleans)
+			return o.Sleep(20 * time.Second)
+		},
+		"in an undo": func(o *reprise.Orchestration, cleans code) (err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			saga.OnFailure(o, "gift", func(o *reprise.Orchestration) error {
+				_, err := wrap.Call(o, reprise.None{})
+				cleans(o)
+				return err
+			})
+			return errSoldOut
+		},
+		"in a child": func(o *reprise.Orchestration, _ code) error {
+			_, err := gift.Call(o, reprise.None{})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var bad atomic.Bool
+				cleans := func(o *reprise.Orchestration) {
+					defer func() { _, _ = audit.Call(o, reprise.None{}) }() // it cannot fail
+					//reprisevet:ignore it stands for a deployment
+					if bad.Load() {
+						panic("a bug")
+					}
+				}
+				r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+				reprise.Bind(r, wrap, func(context.Context, reprise.None) (reprise.None, error) { return reprise.None{}, nil })
+				reprise.Bind(r, audit, func(context.Context, reprise.None) (reprise.None, error) {
+					time.Sleep(10 * time.Second) // of simulated time, so that the release comes meanwhile
+					return reprise.None{}, nil
+				})
+				reprise.Bind(r, gift, func(o *reprise.Orchestration, _ reprise.None) (reprise.None, error) {
+					cleans(o)
+					return reprise.None{}, nil
+				})
+				reprise.Bind(r, order, func(o *reprise.Orchestration, _ reprise.None) (string, error) {
+					err := around(o, cleans)
+					if _, notUndone := errors.AsType[*reprise.CompensationError](err); notUndone || err != nil && !errors.Is(err, errSoldOut) {
+						return "", err
+					}
+					return "done", nil
+				})
+				n, ctx := reprisetest.Start(t, r, reprisetest.MayPark()), t.Context()
+				h, err := client.Run(ctx, n.Client(), order, reprise.None{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second) // of simulated time, until the cleanup runs
+				bad.Store(true)
+				n.Crash()
+				time.Sleep(time.Minute) // of simulated time, until it has ended
+				if in, err := n.Client().Status(ctx, h.ID()); err != nil || in.Status != history.Running {
+					t.Fatalf("with the bad release, the run is %v; %v", in.Status, err)
+				}
+				bad.Store(false)
+				n.Crash()
+				if got, err := h.Result(ctx); err != nil || got != "done" {
+					t.Errorf("after the repair: %q; %v", got, err)
+				}
+			})
+		})
+	}
+}
