@@ -107,6 +107,30 @@ func TestAReplacedStepIsNotRetriedAfterANewBackOff(t *testing.T) {
 	}
 }
 
+// Each try of a child or a call is a decision of its own. A fallback between two of them replaces the whole step.
+func TestAFallbackBetweenTriesOvertakesTheStep(t *testing.T) {
+	code := func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A?")
+		if err := cmp.Or(o.Sleep(5*time.Second), w.do(o, "mail:B")); err != nil {
+			return err
+		}
+		return errorOf(first.Await(o))
+	}
+	const parked = "parked: pay overtaken"
+	t.Run("from the failure", rewindStory{forms: parallelForms, code: code, rewinds: []rewound{{"", parked, "mail:B"}}}.run)
+	for form, backOff := range map[string]string{asChild: "from=6", asCall: "from=3"} {
+		t.Run("from a back-off", rewindStory{forms: []string{form}, code: code, rewinds: []rewound{{backOff, parked, "mail:B"}}}.run)
+	}
+}
+
+// Its own back-off does not wake the code for a fallback, so the steps beside it have not replaced it.
+func TestABackOffOvertakesNothing(t *testing.T) {
+	rewindStory{forms: parallelForms, code: func(w *outage, o *orch) error {
+		paid := w.start(o, "pay:A?")
+		return cmp.Or(w.do(o, "ship:!!1", "ship:!!2", "ship:!!3", "mail:1"), errorOf(paid.Await(o)))
+	}, rewinds: []rewound{{"", "Completed", "mail:1 pay:A ship:!!1 ship:!!2 ship:!!3"}}}.run(t)
+}
+
 // The back-off has ended before, so the code asks for the next try at once. An undo is no fallback.
 func TestAnUndoOvertakesNoRetry(t *testing.T) {
 	rewindStory{forms: []string{asActivity}, code: func(w *outage, o *orch) (err error) {

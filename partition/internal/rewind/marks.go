@@ -125,8 +125,8 @@ func (w *Plan) Unsettled(d *Decision) (m *Mark, awaited *Decision) {
 // markSteps gives each step its mark. The tries must have been joined and settled.
 func (w *Plan) markSteps() {
 	p := w.Past
-	order, undos, ending := p.order(), p.undosByStep(), w.ending()
 	chains := w.chains()
+	order, undos, ending := p.order(chains), p.undosByStep(), w.ending()
 	var failed *int32        // the step to which the run goes back
 	keptUndo := int32(never) // the first undo so far that the history loses only because an earlier step is redone
 	w.marks = make(map[*Decision]*Mark)
@@ -173,10 +173,7 @@ func (w *Plan) markSteps() {
 		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) && !(w.reruns(s) && s.surrounds(w.steps[i+1:])) {
 			continue // nothing else happens while it runs
 		}
-		next := s.first().Row + 1
-		if last.backsOffAtCut() {
-			next = chains.firstTry(s).Row + 1
-		}
+		next := chains.firstTry(s).Row + 1
 		switch {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
@@ -214,7 +211,7 @@ type order struct {
 	wakes []int64 // the episodes with a timer or a message, except timers that only led to a retry
 }
 
-func (p *Past) order() (o order) {
+func (p *Past) order(c chains) (o order) {
 	next := int32(0)
 	for row, events := range p.Rows {
 		o.first = append(o.first, next)
@@ -228,7 +225,7 @@ func (p *Past) order() (o order) {
 					timers++
 				}
 			}
-			if next = max(next, e.ID+1); IsFurtherTry(e.Body) {
+			if next = max(next, e.ID+1); IsFurtherTry(e.Body) || c.first[p.Decisions[e.ID]] != nil {
 				timers--
 			}
 		}

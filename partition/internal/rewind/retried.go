@@ -65,7 +65,7 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 	earlier := make(map[*Decision]*Decision)
 	for _, d := range all {
 		executions[d.execution] = true
-		if d.Body.Kind() == history.KindTimerCreated && d.Outcome != nil {
+		if d.Body.Kind() == history.KindTimerCreated && d.OutcomeRow > d.Row { // it has fired, even if the rewind repeats it
 			if waits[d.OutcomeRow] == nil {
 				waits[d.OutcomeRow] = make(map[int64]bool)
 			}
