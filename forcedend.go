@@ -33,7 +33,7 @@ func (s *Saga) keepInForce(o *Orchestration) {
 	for i := first; i < len(s.steps); i++ {
 		s.steps[i].keepInForce(o)
 	}
-	if s.keeper != nil {
+	if s.keeper != nil && o.branch().born < s.keptAt {
 		leaveSteps(s.keeper, s.steps[first:])
 	}
 }

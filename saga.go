@@ -46,8 +46,10 @@ type Saga struct {
 	panics int
 	// o is nil while the saga has only functions of Add, which gets none.
 	o *Orchestration
-	// keeper is the branch in which it has succeeded, or nil. Steps that come later belong to that branch.
+	// keeper is the branch in which it has succeeded, or nil. It also answers for later steps of the branches that
+	// began before that moment, keptAt. A newer branch uses the saga again.
 	keeper *branch
+	keptAt moment
 }
 
 // sagaStep is a step, or a function given to [Saga.Add].
@@ -248,7 +250,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		s.finish(o)
 	}
 	if succeeds() {
-		s.failure, s.keeper = nil, o.branch()
+		s.failure, s.keeper, s.keptAt = nil, o.branch(), nextMoment()
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
 			leaveSteps(s.keeper, s.steps)

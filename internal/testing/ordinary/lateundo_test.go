@@ -176,6 +176,19 @@ func TestAbandonedCoroutineHasASaga(t *testing.T) {
 			}),
 			end: "Completed 10s", effects: "pay gift",
 		},
+		"that the orchestrator has used before": {
+			code: func(o *orch) error {
+				var saga reprise.Saga
+				use := func(o *orch, what string, then func(*orch) error) (err error) {
+					defer saga.Compensate(o, &err)
+					return errors.Join(errorOf(reprise.Step(o, &saga, Quick, Undo, what).Await(o)), then(o))
+				}
+				err := use(o, "pay", func(*orch) error { return nil })
+				o.Go(func(o *orch) { _ = use(o, "wrap", never) }) // it never returns
+				return errors.Join(err, o.Sleep(5*time.Second))
+			},
+			end: "Completed 5s", effects: "pay wrap", toCheck: pay,
+		},
 		"that belongs to the orchestrator": {
 			code: inSaga(func(o *orch, saga *reprise.Saga) error {
 				o.Go(func(o *orch) { _ = errors.Join(errorOf(reprise.Step(o, saga, Quick, Undo, "wrap").Await(o)), never(o)) })
