@@ -94,6 +94,7 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 		}
 		return c.ended
 	})
+	x.current.panic.endCleanup() // their sagas would undo steps
 	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Corrected(patches.CoroutinesEnd) {
 		return
 	}

@@ -122,6 +122,18 @@ func TestANewPanicParksAfterACleanup(t *testing.T) {
 			o.Go(cleans)
 			return o.Sleep(20 * time.Second)
 		},
+		"beside the saga of a coroutine": func(o *reprise.Orchestration, cleans code) (err error) {
+			done := false
+			o.Go(func(o *reprise.Orchestration) {
+				var saga reprise.Saga
+				defer saga.Compensate(o, &err)
+				reprise.Step(o, &saga, wrap, audit, reprise.None{})
+				err, done = o.Sleep(5*time.Minute), true
+			})
+			slept := o.Sleep(time.Second)
+			cleans(o)
+			return errors.Join(slept, o.WaitUntil(func() bool { return done }), err)
+		},
 		"in an undo": func(o *reprise.Orchestration, cleans code) (err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
