@@ -131,6 +131,53 @@ func TestABackOffOvertakesNothing(t *testing.T) {
 	}, rewinds: []rewound{{"", "Completed", "mail:1 pay:A ship:!!1 ship:!!2 ship:!!3"}}}.run(t)
 }
 
+// Only a new step can be a fallback. A further try of the step itself, or of its neighbour, is none.
+func TestTriesOvertakeNothing(t *testing.T) {
+	t.Run("beside a timer", rewindStory{forms: parallelForms, code: func(w *outage, o *orch) error {
+		paid := w.start(o, "pay:A?")
+		return cmp.Or(o.Sleep(5*time.Second), errorOf(paid.Await(o)))
+	}, rewinds: []rewound{{"", "Completed", "pay:A"}}}.run)
+	t.Run("side by side", rewindStory{forms: parallelForms, code: func(w *outage, o *orch) error {
+		paid, shipped := w.start(o, "pay:A?"), w.start(o, "ship:B?")
+		return cmp.Or(errorOf(paid.Await(o)), errorOf(shipped.Await(o)))
+	}, rewinds: []rewound{{"", "Completed", "pay:A ship:B"}}}.run)
+}
+
+// The sleep looks like a back-off of the mail, and yet it leads to the fallback of the card.
+func TestASleepBeforeARepeatedCallStillOvertakes(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		var down *outage
+		card := activity(r, "card", func(context.Context, none) (none, error) {
+			if !down.repaired.Load() {
+				time.Sleep(30 * time.Second) // of simulated time, until the code has replaced it
+				return none{}, ErrDeclined
+			}
+			down.effects.add("card")
+			return none{}, nil
+		})
+		rewindStory{code: func(w *outage, o *orch) error {
+			down = w
+			first := card.Start(o, none{})
+			failed := w.do(o, "mail:1!") != nil
+			if err := o.Sleep(10 * time.Second); err != nil {
+				return err
+			}
+			var again []reprise.Future[none]
+			if failed {
+				again = append(again, w.start(o, "mail:1!"))
+			}
+			var err error
+			if !first.Done() {
+				err = w.do(o, "pay:B")
+			}
+			for _, f := range append(again, first) {
+				err = errors.Join(err, errorOf(f.Await(o)))
+			}
+			return err
+		}, rewinds: []rewound{{"run-again=mail", "parked: card overtaken", "mail:1 pay:B"}}}.play(t, r, asCall)
+	})
+}
+
 // The back-off has ended before, so the code asks for the next try at once. An undo is no fallback.
 func TestAnUndoOvertakesNoRetry(t *testing.T) {
 	rewindStory{forms: []string{asActivity}, code: func(w *outage, o *orch) (err error) {

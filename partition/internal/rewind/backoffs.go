@@ -46,6 +46,7 @@ func (w *Plan) MayBeRetried(d *Decision) bool { return d.backsOffAtCut() && w.Ma
 type chains struct {
 	first map[*Decision]*Decision // by each further try
 	last  []step                  // of the two chains that have the last steps, the newer one first
+	begun []int32                 // the numbers of the steps that are no further try and no wait, in their order
 }
 
 func (w *Plan) chains() chains {
@@ -56,6 +57,12 @@ func (w *Plan) chains() chains {
 			c.first[d] = first
 		}
 	}
+	for _, s := range w.steps {
+		if s.kind() != history.StepWait && c.first[s[0]] == nil {
+			c.begun = append(c.begun, s.number())
+		}
+	}
+	slices.Sort(c.begun)
 	for _, s := range slices.Backward(w.steps) {
 		if s.kind() != history.StepWait && len(c.last) < 2 && (len(c.last) == 0 || c.firstTry(s) != c.firstTry(c.last[0])) {
 			c.last = append(c.last, s)
@@ -65,6 +72,14 @@ func (w *Plan) chains() chains {
 }
 
 func (c chains) firstTry(s step) *Decision { return cmp.Or(c.first[s[0]], s.first()) }
+
+// beginsFrom returns the first step from a number on that could be a fallback. A further try is none.
+func (c chains) beginsFrom(number int32) int32 {
+	if i, _ := slices.BinarySearch(c.begun, number); i < len(c.begun) {
+		return c.begun[i]
+	}
+	return never
+}
 
 // lastBesides returns the number of the last step that could replace s.
 func (c chains) lastBesides(s step) int32 {

@@ -173,14 +173,17 @@ func (w *Plan) markSteps() {
 		if m.Step.Kind == history.StepLocal && (!passed || !slices.ContainsFunc(s, (*Decision).backsOffAtCut)) && !(w.reruns(s) && s.surrounds(w.steps[i+1:])) {
 			continue // nothing else happens while it runs
 		}
-		next := chains.firstTry(s).Row + 1
+		next := s.first().Row + 1
+		if last.backsOffAtCut() {
+			next = chains.firstTry(s).Row + 1
+		}
 		switch {
 		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
 		case passed:
-			m.woken = order.first[next]
+			m.woken = min(order.first[next], chains.beginsFrom(order.first[chains.firstTry(s).Row+1]))
 		default:
-			m.woken = order.wokenFrom(next)
+			m.woken = min(order.wokenFrom(next), chains.beginsFrom(order.wokenBeside(chains.firstTry(s))))
 		}
 		if !s.completed() && (s[0].Undo == nil || m.IsForgottenUndo()) { // a redo may put the cut before its fallback
 			m.after = min(m.after, m.woken)
@@ -208,14 +211,19 @@ func (w *Plan) isLost(s step) bool {
 // order says which decisions have followed an episode.
 type order struct {
 	first []int32 // by episode: the lowest ID that it or a later one could give
-	wakes []int64 // the episodes with a timer or a message, except timers that only led to a retry
+	wakes []int64 // the episodes with a timer or a message, except timers that only led to a retry of an activity
+	// quietUntil has, by the first try of a chain, the episode up to which only its own back-offs have woken the code.
+	// Each may be a sleep of the code, so it counts for all other steps.
+	quietUntil map[*Decision]int64
 }
 
 func (p *Past) order(c chains) (o order) {
 	next := int32(0)
+	o.quietUntil = make(map[*Decision]int64)
 	for row, events := range p.Rows {
 		o.first = append(o.first, next)
 		timers, messages := 0, 0
+		var retried *Decision
 		for _, e := range events {
 			switch b := e.Body.(type) {
 			case *history.EventRaised, *history.UpdateRequested:
@@ -225,9 +233,14 @@ func (p *Past) order(c chains) (o order) {
 					timers++
 				}
 			}
-			if next = max(next, e.ID+1); IsFurtherTry(e.Body) || c.first[p.Decisions[e.ID]] != nil {
+			if next = max(next, e.ID+1); IsFurtherTry(e.Body) {
 				timers--
+			} else if first := c.first[p.Decisions[e.ID]]; first != nil {
+				retried = first
 			}
+		}
+		if timers == 1 && messages == 0 && retried != nil && o.wokenBeside(retried) == never {
+			o.quietUntil[retried] = int64(row)
 		}
 		if timers > 0 || messages > 0 {
 			o.wakes = append(o.wakes, int64(row))
@@ -256,6 +269,11 @@ func (o order) wokenFrom(row int64) int32 {
 		return o.first[o.wakes[i]]
 	}
 	return never
+}
+
+// wokenBeside is [order.wokenFrom] for the time since the first try of a chain, without the back-offs of that chain.
+func (o order) wokenBeside(first *Decision) int32 {
+	return o.wokenFrom(max(first.Row, o.quietUntil[first]) + 1)
 }
 
 // Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, is the
