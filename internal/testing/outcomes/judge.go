@@ -315,6 +315,9 @@ func (j judge) undone(r run, s Step, saw *sight) {
 		if f.void || f.receipt != saw.Receipt && (j.startedAnew(f.life, j.life()) || !j.answersFor(r, s, f)) {
 			continue
 		}
+		if saw.is(neverBegan) && j.repeatsAllowed(f.life, j.life()) {
+			continue // without a guard, the code may take another branch, and never hear of its old step
+		}
 		late := slices.ContainsFunc(j.requests, func(q request) bool {
 			return q.undo && q.instance == r.ID && q.Path == s.Path && q.life == f.life && !q.from.After(f.at)
 		})
