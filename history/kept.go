@@ -60,7 +60,7 @@ type KeptDecision struct {
 	// Key and Outcome are set for a local activity: its [TaskKey], and its encoded [LocalTaskRun] if it is done.
 	Key     string `msgpack:",omitempty"`
 	Outcome []byte `msgpack:",omitempty"`
-	// Unclear says that it may have acted, although it is not done.
+	// Unclear says that it may have acted, although it is not done or keeps a failure.
 	Unclear bool `msgpack:",omitempty"`
 }
 

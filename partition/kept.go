@@ -49,6 +49,16 @@ func onlySends(i history.Intent) bool {
 	return i.Kind == history.KindEventSent || i.Kind == history.KindEntityOperationSignaled || i.Kind == history.KindUpdateCompleted || i.Detached
 }
 
+// hasUnclearKey returns [history.KeptDecision].Unclear.
+func (k *kept) hasUnclearKey() (bool, error) {
+	if k.Unclear || k.Intent.Kind != history.KindTaskScheduled || k.TaskKey == "" || !k.isDone() {
+		return k.Unclear, nil
+	}
+	outcome, err := rows.DecodeEvent(k.Outcome)
+	failure := history.FailureIn(outcome.Body)
+	return failure != nil && failure.OutcomeUnclear(), err
+}
+
 func (k *kept) encode() []byte {
 	fields := 2
 	switch {

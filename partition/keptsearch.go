@@ -40,7 +40,9 @@ func ReadKeptWith(r Reader, a Address, g *history.Guard) (all []history.KeptDeci
 					d.Done, d.Outcome = true, history.EncodeEvents([]history.Event{{ID: d.ID, Body: failed}})
 				}
 			}
-			d.Unclear = k.Unclear
+			if err == nil {
+				d.Unclear, err = k.hasUnclearKey()
+			}
 		}
 		return true, err
 	})

@@ -379,3 +379,23 @@ func TestSagaFailsOnlyWhileItWaits(t *testing.T) {
 	late := Step{Do: Charge, With: features{Held, Stubborn, Forgotten}, Fates: []Fate{{Do: Cancel, At: Began}}}
 	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{step(Charge, Slow, Forgotten), late, step(Continue), step(Charge)}}}})
 }
+
+// The first rewind gives the step its unknown outcome back, and the second runs it again under its old key.
+func TestDatedStepKeepsItsInputThroughTwoRewinds(t *testing.T) {
+	for _, form := range []features{nil, {Local}} {
+		dated := step(Charge, append(form, Dated, AnswerLost, Retry, NoUndo, Down)...)
+		lost := step(Charge, append(form, Dated, Stubborn, NoUndo, Down)...)
+		for _, unknown := range []Step{dated, lost} {
+			caught := Step{Do: Sequence, With: features{Caught}, Fates: []Fate{{Do: Blackout, At: Reached, N: 1}}, Steps: []Step{step(Charge), unknown}}
+			check(t, Case{With: features{Edition1, Guarded, Replays, FarApart}, Programs: []Program{
+				{Number: 7, Then: []Repair{{Do: RewindRedo}, {Do: RewindFrom}}, Steps: []Step{caught, step(Charge, NoUndo, DownTwice)}},
+			}})
+		}
+	}
+}
+
+// The late event now wins the race, so the saga's step is refused. Edition 0 does not object to such a rewind.
+func TestUnguardedRewindTakesAnotherBranch(t *testing.T) {
+	race := Step{Do: Race, Steps: []Step{step(Event), {Do: Saga, Steps: []Step{step(Charge)}}}}
+	check(t, Case{With: features{Edition0}, Programs: []Program{repaired(RewindRedo, step(Charge), race, step(Charge, Held, Declined))}})
+}
