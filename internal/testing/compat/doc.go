@@ -1,3 +1,3 @@
-// Package compat has the tests that compare the Go API, and the stored and sent forms, with those of the
-// releases from 0.3 on. docs/reference/compatibility.md says what they guard; "make compat" runs them.
+// Package compat checks that each stored or sent form of a release is still in its golden file.
+// docs/reference/compatibility.md says what that guards.
 package compat

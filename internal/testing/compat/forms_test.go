@@ -20,6 +20,12 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
+const (
+	root = "../../.."
+	// firstComparedLevel is that of release 0.3. Package e2e/olddata covers the stored forms of earlier releases.
+	firstComparedLevel = 4
+)
+
 // goldenFile matches the files that hold stored and sent forms. The tests beside each file check that the
 // code writes these forms.
 var goldenFile = regexp.MustCompile(`/testdata/(wire\.txt|(\w+\.)?golden\.txt|events\.[^/]*hex)$`)
@@ -28,7 +34,23 @@ var goldenFile = regexp.MustCompile(`/testdata/(wire\.txt|(\w+\.)?golden\.txt|ev
 // format level, or nodes of that release would get them.
 func TestReleasedFormsStay(t *testing.T) {
 	dose.FullOnly(t, "needs the history of the repository")
-	withEachRelease(t, checkForms)
+	releases.NeedHistory(t)
+	all, err := releases.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range all {
+		if r.FormatLevel < firstComparedLevel {
+			continue
+		}
+		t.Run(r.Name, func(t *testing.T) {
+			source := t.TempDir()
+			if err := releases.Checkout(t.Context(), r.Commit, source); err != nil {
+				t.Fatal(err)
+			}
+			checkForms(t, r, source)
+		})
+	}
 }
 
 func checkForms(t *testing.T, r releases.Release, source string) {
@@ -62,6 +84,9 @@ func without(a, b []string) []string {
 	})
 }
 
+// withoutWalls gives a file the same name before and after its package has moved below internal.
+var withoutWalls = strings.NewReplacer("cluster/layout/", "layout/", "internal/", "")
+
 // formsIn returns the forms of all golden files, sorted, each with the name of its file.
 func formsIn(tree fs.FS) (all []string, err error) {
 	err = walk(tree, func(name string) error {
@@ -79,6 +104,7 @@ func formsIn(tree fs.FS) (all []string, err error) {
 		if isRowList(name) { // a row may move to another room
 			name, _, _ = strings.Cut(name, "/")
 		}
+		name = withoutWalls.Replace(name)
 		for _, form := range forms {
 			all = append(all, name+": "+form)
 		}

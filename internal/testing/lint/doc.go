@@ -1,6 +1,5 @@
 // Package lint checks the rules of this codebase that a machine can check, in a test:
 //   - which package may import which (layers.go, imports.go)
-//   - that the parts of a node export no new name without a reason (exports.go)
 //   - what the packages engine and partition must not use (pure.go)
 //   - that every package has a doc.go, files are short, and no work is left open (files.go)
 //   - that "make test-long" finds every test with a dose (doses.go)
