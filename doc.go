@@ -77,6 +77,6 @@
 //   - api/durabletask and api/reprisev1 are the gRPC services, and api/historyfile reads
 //     exported histories.
 //
-// The packages engine, partition, raftlog, replay and api/wire, and the others below cluster, are
+// The packages engine, partition, raftlog, replay and internal/wire, and the others below cluster, are
 // parts of a node. They stay compatible, but a program has no need to import them.
 package reprise

@@ -11,12 +11,12 @@ deployment_tests="$packaging_tests|$chart_tests|$proxies_tests"
 
 packaging() {
   if_changed packaging ./e2e/install "$packaging_tests" e2e/install tools packaging scripts/dist.sh deploy ':!deploy/helm' \
-    go.mod LICENSE cluster/layout/release.go cmd/reprise/version.go 'cmd/reprise/internal/nodes/demo*'
+    go.mod LICENSE internal/layout/release.go cmd/reprise/version.go 'cmd/reprise/internal/nodes/demo*'
 }
 
 chart() {
   if_changed chart ./e2e/install "$chart_tests" e2e/install tools/manifests tools/go.mod deploy/helm deploy/image \
-    deploy/prometheus 'docs/*/kubernetes*' docs/deploy/autoscaling.md cluster/layout/release.go
+    deploy/prometheus 'docs/*/kubernetes*' docs/deploy/autoscaling.md internal/layout/release.go
 }
 
 proxies() { if_changed proxies ./cmd/reprise "$proxies_tests" 'cmd/reprise/*proxies_test.go' docs/deploy/proxies.md go.mod; }

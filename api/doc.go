@@ -4,7 +4,7 @@
 //   - api/durabletask has the messages of the Durable Task protocol, and
 //     its service, TaskHubSidecarService.
 //   - api/reprisev1 has the services that this protocol lacks.
-//   - api/wire converts between these messages and package history.
+//   - internal/wire converts between these messages and package history.
 //
 // # Names
 //

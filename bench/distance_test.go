@@ -18,7 +18,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -151,7 +150,7 @@ func (c *distantCluster) connectWorker(name string, to *cluster.Node, log *slog.
 	connect := func(ctx context.Context, serve func(tether.Stream) error) error {
 		ctx, cut := context.WithCancelCause(ctx)
 		here, there := tether.Pipe(ctx)
-		go func() { cut(to.ConnectGoWorker(ctx, workers.Caller{Hub: history.DefaultTaskHub}, there)) }()
+		go func() { cut(to.ConnectGoWorker(ctx, cluster.WorkerCaller{Hub: history.DefaultTaskHub}, there)) }()
 		cut(serve(here))
 		return context.Cause(ctx)
 	}

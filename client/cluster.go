@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/internal/units"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Cluster describes a cluster as one of its nodes sees it. It is not a snapshot. "reprise

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // DescribeEntity is like [Client.Entity], and adds since when the entity is locked, what waits for it, and its

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // FailedSignals yields the kept signals whose operations have failed, of the entities whose ID begins with the prefix.

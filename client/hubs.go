@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/hubsettings"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // TaskHub describes a task hub. Without a name, it stands for all that have no settings of their own.

@@ -7,9 +7,9 @@ import (
 	"iter"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Filter selects orchestrations. An orchestration must fit every field that is set; the zero value

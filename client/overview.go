@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Overview says what needs a person in the task hub, grouped by cause. Its cost does not depend on the number

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Queues manages the queues of a task hub. A method that changes a queue returns when that is committed.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/internal/certs"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // revokePause is how long [Client.RevokeNode] waits between two requests. Each leaves a record in the audit log.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Rewind lets an orchestration that has failed run on from before its failure. Results stay. The

@@ -13,9 +13,9 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/ended"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // RunAndRaise raises an event for the open run that has the ID of [StartOnce]. If there is none, it starts one whose first

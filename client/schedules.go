@@ -11,9 +11,9 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/cron"
+	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/schedule"
 )
 

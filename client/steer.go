@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Suspend keeps the code of an instance from running until [Client.Resume]. When it returns, the

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 const (

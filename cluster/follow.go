@@ -5,12 +5,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/activities"
+	"github.com/reprise-run/reprise/cluster/internal/activities"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

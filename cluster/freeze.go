@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

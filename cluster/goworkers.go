@@ -9,18 +9,21 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
-	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/rpc"
-	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
+// WorkerCaller says where the call of a worker comes from.
+type WorkerCaller = workers.Caller
+
 // ConnectGoWorker is not for users. It serves a worker of package worker until that is gone, and returns the reason.
-func (n *Node) ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error {
+func (n *Node) ConnectGoWorker(ctx context.Context, from WorkerCaller, stream tether.Stream) error {
 	if n.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}

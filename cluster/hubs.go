@@ -12,14 +12,14 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/jobs"
-	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/hubsettings"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
-	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -79,20 +79,23 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	return matched, err
 }
 
+// Job is a bulk job with its progress.
+type Job = jobs.View
+
 // Job describes a job of a task hub. Error: [leader.ErrNotFound].
-func (n *Node) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error) {
+func (n *Node) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (Job, error) {
 	in, err := n.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
 	if err == nil && !jobs.Belongs(in, hub) {
 		err = leader.ErrNotFound
 	}
 	if err != nil {
-		return jobs.View{}, err
+		return Job{}, err
 	}
 	return jobs.Describe(in)
 }
 
 // Jobs lists the jobs of a task hub, the newest first. cursor is that of the page before.
-func (n *Node) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []jobs.View, next string, err error) {
+func (n *Node) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []Job, next string, err error) {
 	list, err := n.Instances(ctx, InstancesQuery{Hub: jobs.Hub, Filter: jobs.OfHub(hub), Payloads: true, Cursor: cursor})
 	if err != nil {
 		return nil, "", err

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/reprise-run/reprise/cluster/internal/meters"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 // Collector returns the node's metrics, for a registry of your own. docs/reference/metrics.md

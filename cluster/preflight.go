@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/replay"
 	"github.com/reprise-run/reprise/schedule"
 )
 

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/remotecode"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
-	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/schedules"
+	"github.com/reprise-run/reprise/cluster/internal/schedules"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )

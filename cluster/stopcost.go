@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/activities"
+	"github.com/reprise-run/reprise/cluster/internal/activities"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/preflight"
-	"github.com/reprise-run/reprise/replay"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/api/historyfile"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/internal/replay"
 )
 
 // Replay fails the test if the code of the registry does not fit a recorded history. The path names a file of

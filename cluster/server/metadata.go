@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
-	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
+	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )

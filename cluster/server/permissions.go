@@ -13,11 +13,11 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // What calls need. The task hub of a call is in its metadata, except that a call about an attempt of

@@ -6,16 +6,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 )
 
 // Job returns a job that has ended.
-func (b *backend) Job(_ context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error) {
-	return jobs.View{ID: id, Status: history.Completed, Created: time.Unix(1, 0), Progress: jobs.Progress{Done: 2, Skipped: 1}, Job: jobs.Job{
-		Hub: hub, Matched: 3, Caller: "alice", Filter: history.Filter{Name: "boat"},
-		Change: history.Change{Action: history.Purge, Reason: "old", Recursive: true},
-	}}, nil
+func (b *backend) Job(_ context.Context, hub history.TaskHub, id history.InstanceID) (cluster.Job, error) {
+	j := cluster.Job{ID: id, Status: history.Completed, Created: time.Unix(1, 0)}
+	j.Progress.Done, j.Progress.Skipped = 2, 1
+	j.Job.Hub, j.Job.Matched, j.Job.Caller, j.Job.Filter = hub, 3, "alice", history.Filter{Name: "boat"}
+	j.Job.Change = history.Change{Action: history.Purge, Reason: "old", Recursive: true}
+	return j, nil
 }
 
 func TestShowJob(t *testing.T) {

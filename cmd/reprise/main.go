@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/admin"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
@@ -95,7 +95,7 @@ func unreachableHint(err error) string {
 	if errors.Is(err, client.ErrIssuerDown) {
 		return `The node runs, but cannot reach the provider that has signed your token. Try again later, or use a static token or a certificate.`
 	}
-	if strings.Contains(err.Error(), rpc.ErrUnavailable.Error()) {
+	if strings.Contains(err.Error(), cluster.ErrUnavailable.Error()) {
 		return `The node runs. "reprise cluster" shows which nodes or leaders it misses.`
 	}
 	return `Is a node running there? --address takes a node's API address, not its peer or gossip address. "reprise dev" starts a local node.`

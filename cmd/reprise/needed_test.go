@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func TestHintDoesNotDoubtANodeThatHasAnswered(t *testing.T) {
-	answered := fmt.Errorf("%w; last answer from n1:4001: %v: the partition has no leader", client.ErrUnavailable, rpc.ErrUnavailable)
+	answered := fmt.Errorf("%w; last answer from n1:4001: %v: the partition has no leader", client.ErrUnavailable, cluster.ErrUnavailable)
 	if got := unreachableHint(answered); !strings.Contains(got, `"reprise cluster"`) {
 		t.Errorf("after an answer: %q", got)
 	}

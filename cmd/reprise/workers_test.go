@@ -15,11 +15,11 @@ import (
 
 	"github.com/reprise-run/reprise"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/preflight"
 )
 

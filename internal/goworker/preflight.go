@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/replay"
 )
 
 // With preflight, a worker begins with all its orchestrators and entities withheld. Its node sends it their

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
-	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/internal/replay"
 )
 
 func TestEachRowHasHistoriesThatReplay(t *testing.T) {

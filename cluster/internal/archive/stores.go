@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/agekeys"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/pieces"
 	"github.com/reprise-run/reprise/internal/storeretry"
 	"github.com/reprise-run/reprise/partition/leader"

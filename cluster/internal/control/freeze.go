@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )

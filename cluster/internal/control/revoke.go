@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

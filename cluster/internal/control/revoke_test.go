@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/certs"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 // The first key of a node was replaced and revoked. Later the node was revoked, and its host still has the second key.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 const (

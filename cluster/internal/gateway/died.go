@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"

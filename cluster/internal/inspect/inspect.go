@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/jobs"
-	"github.com/reprise-run/reprise/cluster/rpc"
-	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/internal/replay"
 )
 
 // Parts are what a test may use of a node, beside its exported methods.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/jobs"
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 // Layouts keeps the newest layout that this node has seen. It is safe for concurrent use.

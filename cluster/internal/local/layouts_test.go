@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 func TestRepairNeedsLevel(t *testing.T) {

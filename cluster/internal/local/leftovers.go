@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/idle"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )

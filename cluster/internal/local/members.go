@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/gossip"
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/raftlog"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 

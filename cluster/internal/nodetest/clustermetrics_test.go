@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 

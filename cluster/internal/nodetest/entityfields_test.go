@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 const releaseWait = 40 * time.Second

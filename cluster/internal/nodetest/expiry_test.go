@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 // Entities of the previous release expire after the upgrade, also if their leader crashes.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 )
 
 // Below the format level of streams, Why names the upgrade for code that publishes and for an activity that waits in

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
 )
 
 // A worker keeps its activity beyond the end of its token. New work waits meanwhile, and says why.

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
-	"github.com/reprise-run/reprise/replay"
 	"github.com/reprise-run/reprise/schedule"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/replay"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
-	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/internal/replay"
 )
 
 var editionTeller = reprise.NewOrchestrator[struct{ Known int }, int]("test")

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/replay"
+	"github.com/reprise-run/reprise/internal/replay"
 )
 
 var (

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
@@ -62,7 +62,7 @@ func checkForms(t *testing.T, r releases.Release, source string) {
 		t.Errorf("a form of release %s has changed, or is gone: %s", r.Name, form)
 	}
 	if len(added) > 0 && (layout.Release == r.Name || layout.FormatLevel <= r.FormatLevel) {
-		t.Errorf("release %s lacks %d forms, for example %s\nRaise Release and FormatLevel in cluster/layout/release.go.", r.Name, len(added), added[0])
+		t.Errorf("release %s lacks %d forms, for example %s\nRaise Release and FormatLevel in internal/layout/release.go.", r.Name, len(added), added[0])
 	}
 }
 

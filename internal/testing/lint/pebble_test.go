@@ -13,7 +13,7 @@ import (
 
 // compilePebble are the packages of the command that name a type from which pebble.DB can be reached.
 var compilePebble = strings.Fields(`
-	cluster cluster/activities cluster/httpapi cluster/jobs cluster/server
+	cluster cluster/internal/activities cluster/httpapi cluster/internal/jobs cluster/server
 	cluster/internal/backups cluster/internal/control cluster/internal/family cluster/internal/inspect
 	cluster/internal/local cluster/internal/meters cluster/internal/route
 	cmd/reprise/internal/nodes embedded internal/journal internal/settings

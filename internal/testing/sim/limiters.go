@@ -11,8 +11,8 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/replay"
 )
 
 // The windows of the limiters are longer than a failover. Operators change only the second one.

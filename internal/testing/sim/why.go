@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/replay"
 	"github.com/reprise-run/reprise/why"
 )
 

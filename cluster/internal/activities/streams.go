@@ -1,0 +1,155 @@
+package activities
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/streambuf"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// A runner brings what attempts write to streams to their leaders. It keeps the items of its own attempts until they
+// are committed. Those of Go workers it only passes on, because the worker keeps them.
+
+const methodWrites = peer.Method("activity/writes")
+
+// writesMessage sends items of streams to a leader.
+type writesMessage struct {
+	Partition uint32
+	All       []leader.Writes
+}
+
+// writesAnswer has a verdict for each of them.
+type writesAnswer struct {
+	Epoch    uint64 // of the leader that answers
+	Verdicts []leader.WriteVerdict
+}
+
+// newBuffers returns the table for the attempts that run on a node.
+func newBuffers(cfg Config) (t *streambuf.Table) {
+	warn := sync.OnceFunc(func() {
+		cfg.Log.Warn("activities wait to write to streams; these need a newer format level: upgrade all nodes of the cluster")
+	})
+	t = streambuf.New(func() {
+		if cfg.Streams == nil || cfg.Streams() {
+			t.Allow()
+		} else {
+			warn()
+		}
+	})
+	return t
+}
+
+// sendBatches sends items of the node's own attempts. It does not block.
+func (w *Runner) sendBatches(batches []streambuf.Batch) {
+	all := make([]leader.Writes, len(batches))
+	for i, b := range batches {
+		all[i] = b.Writes
+	}
+	w.WriteStreams(all, func(verdicts []leader.WriteVerdict) {
+		for i, verdict := range verdicts {
+			if verdict == leader.WriteUnwanted {
+				w.cancelAttempt(all[i].Attempt, "")
+			}
+			batches[i].Settle(verdict)
+		}
+	})
+}
+
+// WriteStreams implements the Write of a gateway. The attempts must be of one partition, and must have been here.
+func (w *Runner) WriteStreams(all []leader.Writes, done func([]leader.WriteVerdict)) {
+	w.mu.Lock()
+	stopped := w.stopped
+	if !stopped { // under mu, so that it comes before the node waits for its tasks
+		w.cfg.Tasks.Go(func() { done(w.verdicts(all[0].Attempt.Partition, all)) })
+	}
+	w.mu.Unlock()
+	if stopped {
+		done(make([]leader.WriteVerdict, len(all)))
+	}
+}
+
+// verdicts sends writes to a leader. Without its answer, each verdict is [leader.WriteAgain].
+func (w *Runner) verdicts(partition uint32, all []leader.Writes) []leader.WriteVerdict {
+	answer, err := w.askWrites(partition, all)
+	if err != nil || len(answer.Verdicts) != len(all) {
+		w.cfg.Log.Debug("no leader took the items of streams; they are sent again", "partition", partition, "error", err)
+		return make([]leader.WriteVerdict, len(all))
+	}
+	w.mu.Lock()
+	deposed := answer.Epoch < w.partitions[partition].epoch
+	w.mu.Unlock()
+	for i, verdict := range answer.Verdicts {
+		if deposed && verdict != leader.WriteStored { // only a commit is true whoever reports it
+			answer.Verdicts[i] = leader.WriteAgain
+		}
+	}
+	return answer.Verdicts
+}
+
+func (w *Runner) askWrites(partition uint32, all []leader.Writes) (answer writesAnswer, err error) {
+	ctx, cancel := context.WithTimeout(w.cfg.Ctx, resultPatience)
+	defer cancel()
+	w.mu.Lock()
+	owner := w.partitions[partition].owner
+	w.mu.Unlock()
+	if l, epoch := w.cfg.Leaders.Here(partition); l != nil {
+		return writeHere(ctx, l, epoch, all)
+	}
+	to, known := w.cfg.Leaders.Find(partition)
+	if !known || to == w.cfg.Self {
+		to = owner
+	}
+	if to == w.cfg.Self {
+		return answer, rpc.ErrNotHere
+	}
+	body, err := msgpack.Marshal(writesMessage{partition, all})
+	if err != nil {
+		return answer, fmt.Errorf("encode writes: %w", err)
+	}
+	if body, err = w.callLeader(ctx, partition, to, methodWrites, body); err != nil {
+		return answer, err
+	}
+	if err := msgpack.Unmarshal(body, &answer); err != nil {
+		return answer, fmt.Errorf("decode answer: %w", err)
+	}
+	return answer, nil
+}
+
+// writeHere passes writes to a leader on this node and waits for its answer.
+func writeHere(ctx context.Context, l *leader.Leader, epoch uint64, all []leader.Writes) (writesAnswer, error) {
+	type said struct {
+		verdicts []leader.WriteVerdict
+		err      error
+	}
+	answered := make(chan said, 1)
+	l.WriteStreams(all, func(verdicts []leader.WriteVerdict, err error) { answered <- said{verdicts, err} })
+	select {
+	case s := <-answered:
+		return writesAnswer{epoch, s.verdicts}, s.err
+	case <-ctx.Done():
+		return writesAnswer{}, ctx.Err()
+	}
+}
+
+// handleWrites takes writes from another node.
+func (d *Dispatcher) handleWrites(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	var message writesMessage
+	if err := msgpack.Unmarshal(body, &message); err != nil {
+		return nil, fmt.Errorf("decode writes: %w", err)
+	}
+	l, epoch := d.cfg.Leaders.Here(message.Partition)
+	if l == nil {
+		return nil, d.cfg.Leaders.NotHere(message.Partition)
+	}
+	answer, err := writeHere(ctx, l, epoch, message.All)
+	if err != nil {
+		return nil, err
+	}
+	return msgpack.Marshal(answer)
+}

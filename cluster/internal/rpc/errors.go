@@ -1,0 +1,138 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+
+	"github.com/reprise-run/reprise/internal/layout"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Errors about where a request arrived. Nothing was done where they are returned, except
+// with ErrUnavailable.
+var (
+	// ErrNotHere: the node does not lead the partition. It is a [RedirectError] if the node
+	// knows the leader.
+	ErrNotHere = errors.New("partition is not led here")
+	// ErrNotReady: the node does not know the layout yet.
+	ErrNotReady = errors.New("node does not belong to a cluster yet")
+	// ErrUnavailable: the request found no leader in time, or its outcome is unknown.
+	ErrUnavailable = errors.New("cluster cannot answer now")
+	// ErrCutGone: the node does not hold the state that a backup wants to read.
+	ErrCutGone = errors.New("the state for the backup is no longer kept; begin a new one")
+)
+
+// ErrWorkerDied says that a Go worker has vanished while it had a call, without saying that it stops.
+var ErrWorkerDied = errors.New("the worker has vanished without a stop")
+
+// RedirectError is [ErrNotHere] with the node that leads, as far as known.
+type RedirectError struct{ To peer.NodeID }
+
+func (e *RedirectError) Error() string { return ErrNotHere.Error() + "; ask " + string(e.To) }
+func (e *RedirectError) Unwrap() error { return ErrNotHere }
+
+// NothingDone reports whether an error proves that the request had no effect.
+func NothingDone(err error) bool {
+	return errors.Is(err, ErrNotHere) || errors.Is(err, ErrNotReady) || errors.Is(err, peer.ErrBusy)
+}
+
+// Retryable reports whether another try, maybe on another node, may succeed.
+func Retryable(err error) bool {
+	return NothingDone(err) || errors.Is(err, leader.ErrNotLeading) || errors.Is(err, peer.ErrUnreachable) ||
+		errors.Is(err, peer.ErrNoHandler)
+}
+
+// Code is the number by which an error crosses from node to node. Numbers are
+// never reused.
+type Code uint8
+
+// CodeOK is no error. CodeOther is any error that the table does not have.
+const (
+	CodeOK    Code = 0
+	CodeOther Code = 1
+)
+
+// codes is the table of errors that keep their identity. Errors that carry more than a text
+// have codes of their own, see rpc.go.
+var codes = []struct {
+	code Code
+	err  error
+}{
+	{2, leader.ErrNotLeading},
+	{3, leader.ErrExists},
+	{4, leader.ErrNotFound},
+	{5, leader.ErrRequestExpired},
+	{6, leader.ErrOverloaded},
+	{7, leader.ErrTooLarge},
+	{8, leader.ErrInvalid},
+	{62, leader.ErrPanicked}, // these two before ErrNoLocal, which they also are
+	{63, leader.ErrCodec},
+	{21, leader.ErrNoLocal}, // before ErrUnbound, which it also is
+	{9, leader.ErrUnbound},
+	{10, leader.ErrStale},
+	{11, ErrNotHere},
+	{12, ErrUnavailable},
+	{13, layout.ErrOtherCluster},
+	{14, ErrNotReady},
+	{15, context.DeadlineExceeded},
+	{16, context.Canceled},
+	{17, layout.ErrNewerFormat},
+	{105, ErrWorkerDied}, // before ErrUnreachable, which it also is
+	{18, peer.ErrUnreachable},
+	{19, leader.ErrFull},
+	{20, leader.ErrNoHandler},
+	{22, leader.ErrReplaced},
+	{23, leader.ErrEnded},
+	{30, leader.ErrNoSpace},
+	{31, ErrCutGone},
+	{36, leader.ErrNotEnded},
+	{40, leader.ErrNotRewindable},
+	{41, leader.ErrNotForkable},
+	{60, leader.ErrEndsProcess},
+	{61, leader.ErrSuspect},
+	{82, leader.ErrPaused},
+	{90, leader.ErrNoMemory},
+	{115, leader.ErrQueueFull},
+	{116, leader.ErrNoQueue},
+	{120, leader.ErrCursor},
+	{121, leader.ErrFrozen},
+	{122, leader.ErrIndex},
+	{140, leader.ErrOtherOrchestrator},
+}
+
+// CodeOf returns the code of the first error in the table that err is.
+func CodeOf(err error) Code {
+	if err == nil {
+		return CodeOK
+	}
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return c.code
+		}
+	}
+	return CodeOther
+}
+
+// FromCode returns an error with the given text, for which errors.Is finds the error of the
+// code; nil for CodeOK.
+func FromCode(code Code, text string) error {
+	if code == CodeOK {
+		return nil
+	}
+	for _, c := range codes {
+		if c.code == code {
+			return &codedError{text: text, is: c.err}
+		}
+	}
+	return errors.New(text)
+}
+
+// codedError is an error of another node.
+type codedError struct {
+	text string
+	is   error
+}
+
+func (e *codedError) Error() string { return e.text }
+func (e *codedError) Unwrap() error { return e.is }
