@@ -20,3 +20,6 @@ const EffectsLevel = 6
 
 // EditionLevel is the first format level with edition 2: its record, [TaskCancelRequested] and [StepToCheck].
 const EditionLevel = 7
+
+// NewestLevel is the format level of this release.
+const NewestLevel = 8
