@@ -139,9 +139,7 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 	r.activities[a.name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 		var output history.Payload
 		var err error
-		if r.recommended {
-			ctx = attemptmarks.WithStrict(ctx)
-		}
+		ctx = attemptmarks.WithToken(ctx)
 		engine.CallUser(func() { output, err = run(ctx, input) })
 		if err = searchable(err); errors.Is(err, ErrPending) {
 			return nil, &history.Failure{Type: history.FailurePending, Message: err.Error()}
@@ -222,7 +220,7 @@ type TimeLimit time.Duration
 // program completes it.
 //
 // An attempt of an activity that takes longer fails with [ErrTimeout], and its context is
-// canceled. From edition 2 on, the call returns when the function has, or after the grace, and its
+// canceled. The call returns when the function has, or after the grace, and its
 // error also is [ErrOutcomeUnknown].
 //
 // A sub-orchestration that takes longer is canceled with [ErrTimeout] as the
@@ -270,7 +268,7 @@ func ScheduleToClose(d time.Duration) ActivityOption {
 // times out after its start, with [ErrTimeout]. Retries follow only errors that the
 // function returned. Each attempt costs one more commit, before it starts.
 //
-// With [Recommended], a rewind repeats an attempt with an unknown outcome only if the
+// A rewind repeats an attempt with an unknown outcome only if the
 // operator allows repeats.
 func AtMostOnce() ActivityOption {
 	return activityOption(func(s *activityOptions) { s.task.AtMostOnce = true })

@@ -51,7 +51,7 @@ type AttemptInfo struct {
 // again with a new token.
 //
 // If the attempt has written to a [Stream], Token waits until those items are stored, so that no completion
-// overtakes them. With [Recommended], each later write waits for its own item. Without it, call [FlushStreams] after these.
+// overtakes them. Each later write waits for its own item.
 func (a AttemptInfo) Token() string {
 	if a.flush != nil {
 		a.flush()

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/internal/envelope"
 )
 
-// From edition 2 on, nothing outlives its block. A block that has succeeded first lets the work finish that has begun.
+// Nothing outlives its block. A block that has succeeded first lets the work finish that has begun.
 // Then each block cancels the rest, and waits for it.
 
 // FinishLimit is how long a block that has succeeded waits for work that the code has not awaited. Then that is canceled,
@@ -41,7 +41,7 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 	}()
 	err := fn()
 	switch {
-	case !r.edition2():
+	case r.hasOldRules():
 	case r.h.MayWait():
 		r.endBlock(s, err, ended, r.h.Wait)
 	case err == nil && s.err == nil: // an update handler cannot wait
@@ -184,7 +184,7 @@ var errReturned = &CanceledError{Reason: "the orchestrator has returned"}
 // toEnd calls the function of an orchestrator, and then ends its work.
 func toEnd(o *Orchestration, fn func() (any, error)) (out any, err error) {
 	defer func() { err = o.endCoroutines(err) }()
-	if !o.edition2() {
+	if o.hasOldRules() {
 		return fn()
 	}
 	o.returned, o.root.continued = false, false // an interceptor may call the function again, or in a scope of its own
@@ -207,7 +207,7 @@ func toEnd(o *Orchestration, fn func() (any, error)) (out any, err error) {
 }
 
 // endCoroutines cancels the coroutines that still run, and waits until they have ended. It
-// returns the error of the orchestrator: err, and what the coroutines could not undo. From edition 2 on, the status names
+// returns the error of the orchestrator: err, and what the coroutines could not undo. The status names
 // those steps, and a success stands: to fail now would undo the sagas around work that is complete.
 func (o *Orchestration) endCoroutines(err error) error {
 	waited := false
@@ -223,7 +223,7 @@ func (o *Orchestration) endCoroutines(err error) error {
 		o.root.err = nil // the orchestration itself was not canceled
 	}
 	switch {
-	case o.notUndone == nil, o.edition2() && (err == nil || IsContinueAsNew(searchable(err))) && o.succeeds(&err):
+	case o.notUndone == nil, !o.hasOldRules() && (err == nil || IsContinueAsNew(searchable(err))) && o.succeeds(&err):
 		return err
 	case IsContinueAsNew(err):
 		return o.notUndone

@@ -5,7 +5,7 @@ import "sync/atomic"
 // moment orders what an execution does. Only the order of two moments is the same on replay.
 type moment uint64
 
-// moments is shared by all executions, because [Saga.Add] does not know its own.
+// moments is shared by all executions, so that code without an execution at hand can take one.
 var moments atomic.Uint64
 
 func nextMoment() moment { return moment(moments.Add(1)) }
@@ -51,11 +51,11 @@ func (r *running) branch() *branch {
 	return &r.main
 }
 
-// newBranch returns a branch in the scope of o. From edition 2 on it has a part of that scope, so that a saga can cancel
+// newBranch returns a branch in the scope of o. It has a part of that scope, so that a saga can cancel
 // it alone.
 func (o *Orchestration) newBranch(starter *branch) *branch {
 	b := &branch{born: nextMoment(), starter: starter, home: o.scope}
-	if o.edition2() {
+	if !o.hasOldRules() {
 		b.home = o.scope.newPart(starter)
 		b.home.branch = b
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
-// From edition 2 on, a call returns what has happened. A cancellation only asks it to end, and its future is done when
+// A call returns what has happened. A cancellation only asks it to end, and its future is done when
 // the outcome is known, or when the grace is over.
 
-// WithGrace sets how long a run of edition 2 waits for an activity that was canceled or has timed out, and how long a
+// WithGrace sets how long a run waits for an activity that was canceled or has timed out, and how long a
 // critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
 //
 // Once an activity is canceled, this time replaces its own time limits.
@@ -37,13 +37,13 @@ func (o *Orchestration) newCall(what string) *future {
 	b := o.branch()
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
-	if f.trail.tells = o.edition2(); refusal == nil {
+	if f.trail.tells = !o.hasOldRules(); refusal == nil {
 		b.called, f.hasUndo = true, b.stepOf != nil
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
-		// Older code may take the error for that of a whole function, whose earlier call has acted. It must ask AwaitEnd.
-		f.trail.notBegun, f.trail.refused = true, o.edition2() || !b.actedLate
+		// Under the old rules, code may take the error for that of a whole function, whose earlier call has acted.
+		f.trail.notBegun, f.trail.refused = true, !o.hasOldRules() || !b.actedLate
 	}
 	o.interrupt(refusal, startsStep)
 	return f
@@ -82,8 +82,8 @@ func (a *attempts) succeed(result history.Payload) {
 	f.settle(result, nil)
 }
 
-// fail ends the call with the error of its last attempt, which is nil if it was canceled between two. From edition 2 on,
-// it first waits for functions that run on, so that no cleanup or fallback runs beside them.
+// fail ends the call with the error of its last attempt, which is nil if it was canceled between two. It
+// first waits for functions that run on, so that no cleanup or fallback runs beside them.
 func (a *attempts) fail(last error) {
 	f, t := a.future, &a.future.trail
 	if f.call == nil {
@@ -168,7 +168,7 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 // stepError returns the error of a step, and remembers it if the step belongs to a cleanup. It is called where the error is
 // made. The result of a shielded function would not do, because it may pass on the errors of the canceled work.
 func (r *running) stepError(err error, cleanup bool) error {
-	if err != nil && cleanup && r.edition2() {
+	if err != nil && cleanup && !r.hasOldRules() {
 		r.cleanupErrors = append(r.cleanupErrors, err)
 	}
 	return err
@@ -197,7 +197,7 @@ func (r *running) ofSeveralCalls(err error) error {
 	if c, ok := err.(*CanceledError); ok && c != nil && c.refusal != nil {
 		return c.refusal
 	}
-	if err != nil && r.edition2() {
+	if err != nil && !r.hasOldRules() {
 		return withoutNotBegun(err)
 	}
 	return err

@@ -7,12 +7,12 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// From edition 2 on, a cancellation belongs to its scope. Code inside sees only that it was canceled, so it cannot take
+// A cancellation belongs to its scope. Code inside sees only that it was canceled, so it cannot take
 // the cause for its own timeout or for the error of a step. The scope adds the cause when it returns.
 
 // cancelScope cancels a scope for a reason of its own.
 func (r *running) cancelScope(s *scope, err *CanceledError) {
-	if r.edition2() {
+	if !r.hasOldRules() {
 		if s.err == nil || s.err == errReturned {
 			s.cause = err.cause
 		}

@@ -119,8 +119,8 @@ func overPayloads[By any](c Codec, what string, check *fieldCheck, newInput func
 		}
 		in := newInput()
 		err := decodePayload(c, inputName, input, in)
-		if rule, applies := check.ruleFor(by); err == nil && applies {
-			if _, err = check.loss(input, valueAt(in), rule); err != nil {
+		if err == nil && check != nil {
+			if _, err = check.loss(input, valueAt(in), ruleFor(by)); err != nil {
 				codecs.Of(c).Park("read the input", errors.Unwrap(err))
 			}
 		}

@@ -1,10 +1,6 @@
 package reprise
 
-import (
-	"slices"
-
-	"github.com/reprise-run/reprise/internal/patches"
-)
+import "slices"
 
 // Go runs fn as a coroutine of this orchestration. It starts at the next wait, and gets o
 // as its argument. Only one coroutine runs at a time, until it waits. So coroutines need
@@ -18,9 +14,9 @@ import (
 //
 // If a coroutine panics, the orchestrator panics where it waits. If
 // all coroutines wait for each other, the orchestrator panics with the lines where they
-// wait. Neither can happen once the orchestrator has returned: a panic then parks the run or
-// is logged, and the run ends without a coroutine that nothing can wake. From edition 2 on,
-// the status names what the sagas of such a coroutine have not undone, as after a termination.
+// wait. Neither can happen once the orchestrator has returned: a panic then parks the run,
+// and the run ends without a coroutine that nothing can wake. The
+// status names what the sagas of such a coroutine have not undone, as after a termination.
 //
 // A few hundred coroutines are cheap. For thousands of items, use [Map] or sub-orchestrations.
 func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }
@@ -28,7 +24,7 @@ func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }
 // Background is [Orchestration.Go] for work that never finishes by itself, such as the renewal of a lease. It goes on
 // while the other work of its scope finishes, and is canceled then. The status does not ask a person to check its calls.
 func (o *Orchestration) Background(fn func(o *Orchestration)) {
-	if b := o.startBranch(fn); o.edition2() {
+	if b := o.startBranch(fn); !o.hasOldRules() {
 		b.home.background = true
 	}
 }
@@ -72,23 +68,19 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 
 // Wait waits until all coroutines of the group have ended. If the scope of o is canceled
 // before that, it returns the *[CanceledError]. But first it waits for the coroutines that
-// are canceled too, because they may have to clean up. From edition 2 on, it returns nil if all have
+// are canceled too, because they may have to clean up. It returns nil if all have
 // finished before the cancellation could stop them.
 func (w *WaitGroup) Wait(o *Orchestration) error {
-	if o.edition2() {
-		scope := o.here().scope
-		o.wait(func() bool { return len(w.running) == 0 || scope.err != nil && !w.cleansUp() })
-		if err := scope.whyNoMessage(); err != nil && (w.interrupted || len(w.running) > 0) {
-			return o.refuse(err, waits)
-		}
-		o.passTimerOn()
-		return nil
+	if o.hasOldRules() {
+		return w.oldWait(o)
 	}
-	err := o.waitUntil(waits, func() bool { return len(w.running) == 0 })
-	if err != nil && w.cleansUp() && o.h.Corrected(patches.WaitsForCleanup) {
-		o.wait(func() bool { return !w.cleansUp() })
+	scope := o.here().scope
+	o.wait(func() bool { return len(w.running) == 0 || scope.err != nil && !w.cleansUp() })
+	if err := scope.whyNoMessage(); err != nil && (w.interrupted || len(w.running) > 0) {
+		return o.refuse(err, waits)
 	}
-	return err
+	o.passTimerOn()
+	return nil
 }
 
 // cleansUp reports whether a coroutine still runs although it is canceled.
@@ -143,7 +135,7 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
-	if !o.edition2() || o.h.ReadOnly() {
+	if o.hasOldRules() || o.h.ReadOnly() {
 		return c.receive(o)
 	}
 	o.branch().watched = nextMoment()

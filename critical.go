@@ -33,7 +33,7 @@ const MaxLocked = history.MaxLockSet
 // effects. The locks are held until fn has returned or panicked, or until the
 // orchestration has ended in any other way. They survive crashes of nodes.
 //
-// From edition 2 on, a section is a block like [Orchestration.Scope]. Once it is entered, a cancellation reaches it only
+// A section is a block like [Orchestration.Scope]. Once it is entered, a cancellation reaches it only
 // after the grace; see [WithGrace]. The error and the status then name the section. The status also names one that a
 // termination or a panic has cut short.
 //
@@ -47,7 +47,7 @@ const MaxLocked = history.MaxLockSet
 //
 // Coroutines that each need a section can take turns with a [Mutex].
 //
-// From edition 2 on, a step that would break these rules waits for the section of another coroutine if the step or the
+// A step that would break these rules waits for the section of another coroutine if the step or the
 // section is in an undo or in [Orchestration.Shielded]. Even Start and Signal wait then. Steps get their turns in order,
 // and fail once no section has ended for [FinishLimit]. [EnterWithin] replaces that limit with one for the whole wait.
 // A step that waits has not started, so the end of its block refuses it.
@@ -78,10 +78,10 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 	if err := options.wait(o, Future[None]{entered}); err != nil {
 		return err
 	}
-	if o.edition2() {
-		return s.run(fn)
+	if o.hasOldRules() {
+		return fn(s)
 	}
-	return fn(s)
+	return s.run(fn)
 }
 
 // LockSet is the set of entities that a critical section locks. Create it with [Lock].
@@ -165,7 +165,7 @@ type Section struct {
 	lock    *engine.Promise
 	left    bool
 	entered *future
-	// From edition 2 on, its work has a scope, and grace is the timer that delays a cancellation.
+	// Its work has a scope, and grace is the timer that delays a cancellation. The old rules have neither.
 	scope *scope
 	grace *engine.Promise
 	cut   bool // the grace is over

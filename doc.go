@@ -3,8 +3,7 @@
 // Start with these names:
 //
 //   - [NewOrchestrator] declares a workflow, and [NewActivity] a step that does I/O.
-//   - [NewRegistry] and [Bind] connect those declarations to your functions. Give every new
-//     registry the option [Edition] with the value 2, as below.
+//   - [NewRegistry] and [Bind] connect those declarations to your functions.
 //   - [Orchestration] is an orchestrator's first argument. [Orchestration.Sleep] waits durably.
 //   - [Retry] and [Timeout] say how often and how long an activity is tried.
 //   - [Future] is a result that comes later, and [All] waits for several.
@@ -41,7 +40,7 @@
 //
 // A program that runs them binds functions to the names:
 //
-//	registry := reprise.NewRegistry(reprise.Edition(2))
+//	registry := reprise.NewRegistry()
 //	reprise.Bind(registry, Fulfil, fulfil)
 //	reprise.Bind(registry, Charge, cards.Charge) // func(context.Context, Order) (Receipt, error)
 //
@@ -76,7 +75,7 @@
 //   - console, cluster/httpapi, cluster/server and cluster/access serve a node in your own server.
 //   - api/durabletask and api/reprisev1 are the gRPC services, and api/historyfile reads
 //     exported histories.
+//   - oldruns continues the runs that began before release 0.7.
 //
-// The packages engine, partition, raftlog, replay and internal/wire, and the others below cluster, are
-// parts of a node. They stay compatible, but a program has no need to import them.
+// The packages engine, partition and raftlog are parts of a node. They promise nothing, so do not import them.
 package reprise

@@ -151,7 +151,7 @@ func (c *compoundCall) TakeOver(attempt any) (repeated bool) {
 func (c *compoundCall) OnlyReads(f any) { f.(Awaitable).of(c.o).noEffect = true }
 
 func (c *compoundCall) MayHaveActed(err error) error {
-	if c.o.edition2() {
+	if !c.o.hasOldRules() {
 		c.first.askForCheck(history.OutcomeUnknown)
 	}
 	return withoutNotBegun(err)

@@ -152,7 +152,7 @@ func (b *branch) losesWork(err *CanceledError, at stage) bool {
 // interrupt notes that the running code gets a cancellation.
 func (r *running) interrupt(cancellation error, at stage) {
 	err, ok := cancellation.(*CanceledError)
-	if !ok || !r.edition2() || r.h.ReadOnly() {
+	if !ok || r.hasOldRules() || r.h.ReadOnly() {
 		return
 	}
 	b := r.branch()

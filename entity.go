@@ -42,7 +42,7 @@ import (
 // # Fields of the state
 //
 // Each entity remembers which release has written it, and operations prefer a release that knows all stored fields,
-// at any depth. From edition 1 on, an operation that would drop a field waits without a time limit, unless the type
+// at any depth. An operation that would drop a field waits without a time limit, unless the type
 // lists the field as removed. If the state also lacks a field of the code, as after a renaming, operations that
 // change nothing wait, too. "delete" prefers a release that binds a function to it, and never waits if it leaves no
 // state.
@@ -149,7 +149,7 @@ func (p Operation[State, In, Out]) Name() string { return p.plain.name }
 // Start calls the operation of an entity and returns a future of its output. The operation
 // runs exactly once, even if the future is canceled.
 //
-// From edition 2 on, a canceled call still waits for the operation, and returns its outcome. The tags of the
+// A canceled call still waits for the operation, and returns its outcome. The tags of the
 // orchestration do not reach the entity, so put a tenant into the key or the input.
 func (p Operation[State, In, Out]) Start(o *Orchestration, e EntityRef[State], in In, opts ...OperationOption) Future[Out] {
 	return Future[Out]{p.plain.start(o, nil, e.id, in, reflect.TypeFor[In](), opts)}
@@ -174,7 +174,7 @@ func (p Operation[State, In, Out]) Call(o *Orchestration, e EntityRef[State], in
 //   - From 200,000 operations or 320 MiB, an orchestration that signals the entity from a critical section fails
 //     with ErrFlooded.
 //
-// The signal of [TellEnd] is always accepted.
+// The signal of [TellEndTo] is always accepted.
 func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In, opts ...SignalOption) error {
 	return p.plain.signal(from, e.id, in, reflect.TypeFor[In](), opts)
 }

@@ -42,14 +42,13 @@ type EntityCode struct {
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
 	operations map[string]OperationHandler // by name in lower case
-	edition    int                         // of its registry
 }
 
 func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
-		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what), what: what, edition: r.edition,
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what), what: what,
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err
@@ -67,17 +66,11 @@ type EntityInfo struct {
 	NextID    int32 // the ID of its next decision
 	// Full has the entities whose inboxes are full, sorted.
 	Full []history.InstanceID
-	// MayFollow says that operations may use [TellEnd] and [EntityContext.Cancel].
-	MayFollow bool
 	// Fit says which operations the run leaves to other code; see [EntityRun.Unfit].
 	Fit history.Fit
 	// Older says that a newer release has written the state. Unless Fit is [history.FitAny], the run leaves
 	// an operation to other code if it would lose fields of that release.
 	Older bool
-	// Crowded counts as Full if that is nil.
-	//
-	// Deprecated: Use Full.
-	Crowded []history.InstanceID
 }
 
 // EntityRun runs operations of one entity, one after the other. Each one gets a state that
@@ -97,9 +90,6 @@ type EntityRun struct {
 
 // Begin begins a run. state is nil if the entity does not exist.
 func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
-	if info.Full == nil {
-		info.Full = info.Crowded
-	}
 	return &EntityRun{code: c, info: info, batch: history.Batch{State: state}}
 }
 
@@ -243,7 +233,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	r.bytes += len(result) + e.sentBytes
 	r.rewritten = r.rewritten || e.encoded
 	r.batch.KeepsWriter = r.info.Older && !r.rewritten
-	r.batch.KeepsEvents = r.code.edition >= 2 && len(r.batch.Decided) > 0
+	r.batch.KeepsEvents = len(r.batch.Decided) > 0
 	switch {
 	case e.deleted || e.state == nil:
 		r.value = nil
@@ -259,7 +249,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 // An operation reads and changes the state, sends signals and events, and starts and cancels
 // orchestrations. It must not wait or do I/O, because other operations of the entity wait
 // until it returns. For that, start an orchestration with [Orchestrator.StartDetached];
-// [TellEnd] tells the entity when it has ended.
+// [TellEndTo] tells the entity when it has ended.
 //
 // After a crash, the operation may run again on another node. The effects of only one run
 // are recorded.
@@ -280,7 +270,7 @@ type EntityContext struct {
 	deleted bool
 	encoded bool  // by this operation
 	rewrite bool  // see [EntityContext.Rewrite]
-	loss    error // says what the encoding would lose, in an older release or with [Recommended]
+	loss    error // says what the encoding would lose
 	over    bool
 	rand    *rand.Rand
 	// sent has what the operation sends. The IDs continue those of the run.
@@ -396,9 +386,6 @@ func (e *EntityContext) sendEvent(s *history.EventSent) error {
 func (e *EntityContext) Cancel(instance history.InstanceID, reason string) error {
 	err := errors.Join(history.ValidateOrchestrationID(instance), history.ValidateReason(reason))
 	if err == nil {
-		err = e.checkFollow("an entity that cancels orchestrations")
-	}
-	if err == nil {
 		err = e.send(&history.SubOrchestrationInstanceCanceled{TaskID: history.NoID, Request: true, Reason: reason, Instance: instance}, len(instance)+len(reason))
 	}
 	if err != nil {
@@ -407,20 +394,7 @@ func (e *EntityContext) Cancel(instance history.InstanceID, reason string) error
 	return nil
 }
 
-// checkFollow returns an error if a node of the cluster does not know what the entity wants.
-func (e *EntityContext) checkFollow(what string) error {
-	if e.info.MayFollow {
-		return nil
-	}
-	return fmt.Errorf("%s needs a newer format level of the cluster; run \"reprise cluster upgrade\" when all nodes have the new release", what)
-}
-
 func (e *EntityContext) startDetached(child *history.SubOrchestrationInstanceCreated) error {
-	if child.TellEnd != "" {
-		if err := e.checkFollow("an orchestration that tells an entity its end"); err != nil {
-			return err
-		}
-	}
 	child.Detached = true
 	if child.Instance == "" {
 		child.Instance = history.ChildInstance(e.info.Execution, e.info.NextID+int32(len(e.sent)))

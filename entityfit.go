@@ -23,7 +23,7 @@ func (r *Registry) EntityShapes() map[string]uint64 {
 	return shapes
 }
 
-// CheckState returns why the code cannot decode a stored state, or nil. With [Recommended], it must also know each field.
+// CheckState returns why the code cannot decode a stored state, or nil. It must also know each field.
 // It calls the user's code, which may panic.
 func (c *EntityCode) CheckState(state history.Payload) error {
 	value, err := c.decode(state)

@@ -167,7 +167,7 @@ func (c *EntityCode) underPresentKey(state history.Payload) history.Payload {
 	return keys.Seal(plain)
 }
 
-// lossOf is [fieldCheck.loss] for a state. Without [Recommended], the loss only makes this code a second choice.
+// lossOf is [fieldCheck.loss] for a state. If the type has no fields to check, the loss only makes this code a second choice.
 func (c *EntityCode) lossOf(state history.Payload, value any, older bool) (renamed bool, loss error) {
 	rule := fields.NonEmpty
 	if older {

@@ -130,8 +130,8 @@ func (e *CanceledError) Is(target error) bool {
 	return ErrCanceled.Is(target) || e != nil && e.refusal != nil && (target == error(ErrNotBegun) || target == error(e.refusal))
 }
 
-// Unwrap returns the cause: [ErrTimeout] for a deadline, or the argument of
-// [Orchestration.Cancel]. From edition 2 on it returns nil, and only the error of the canceled scope has the cause.
+// Unwrap returns nil: only the error of the canceled scope has the cause. In a run with the old rules, it returns
+// [ErrTimeout] for a deadline, or the argument of [Orchestration.Cancel].
 func (e *CanceledError) Unwrap() error { return e.cause }
 
 // PanicError is the panic of an activity, an operation or an orchestrator.

@@ -13,7 +13,7 @@ func ExampleEntity() {
 	counter := reprise.NewEntity[int]("counter")
 	add := reprise.NewOperation[int, int](counter, "add")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, add, func(_ *reprise.EntityContext, count *int, n int) (int, error) {
 		*count += n
 		return *count, nil
@@ -35,7 +35,7 @@ func ExampleCritical() {
 	transfer := reprise.NewOrchestrator[int, int]("transfer")
 	ann, bob := account.Key("ann"), account.Key("bob")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, add, func(_ *reprise.EntityContext, balance *int, amount int) (int, error) {
 		if *balance+amount < 0 {
 			return 0, errNoMoney

@@ -15,7 +15,7 @@ func ExampleRetry() {
 	fetch := reprise.NewActivity[string, string]("page.fetch", reprise.Retry(5, time.Millisecond), reprise.Timeout(time.Minute))
 	read := reprise.NewOrchestrator[string, string]("read")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, fetch, func(ctx context.Context, page string) (string, error) {
 		attempt := reprise.Attempt(ctx).Number
 		if attempt < 3 {
@@ -37,7 +37,7 @@ func ExampleNewError() {
 	reserve := reprise.NewActivity[string, int]("stock.reserve")
 	order := reprise.NewOrchestrator[string, int]("order")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, reserve, func(_ context.Context, item string) (int, error) {
 		return 0, reprise.NonRetryable(fmt.Errorf("%s: %w", item, errSoldOut))
 	})
@@ -59,7 +59,7 @@ func ExampleSaga() {
 	cancelHotel := reprise.NewActivity[string, reprise.None]("hotel.cancel")
 	travel := reprise.NewOrchestrator[string, reprise.None]("travel")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, bookFlight, say("book a flight to"))
 	reprise.Bind(registry, cancelFlight, say("cancel the flight to"))
 	reprise.Bind(registry, bookHotel, reprise.NoOutput(func(context.Context, string) error { return reprise.NonRetryable(errNoRoom) }))
@@ -89,7 +89,7 @@ func ExampleOrchestration_Shielded() {
 	notify := reprise.NewActivity[string, reprise.None]("customer.notify")
 	trial := reprise.NewOrchestrator[string, reprise.None]("trial")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, notify, say("the trial has ended for"))
 	reprise.Bind(registry, trial, reprise.NoOutput(func(o *reprise.Orchestration, customer string) error {
 		canceled := o.Sleep(30 * 24 * time.Hour)

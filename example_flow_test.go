@@ -16,7 +16,7 @@ func ExampleQueue() {
 	write := reprise.NewActivity[string, reprise.None]("file.write")
 	export := reprise.NewOrchestrator[string, reprise.None]("export")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, write, say("export"))
 	reprise.Bind(registry, export, func(o *reprise.Orchestration, month string) (reprise.None, error) { return write.Call(o, month) })
 
@@ -37,7 +37,7 @@ func ExampleLimiter() {
 	send := reprise.NewActivity[string, reprise.None]("mail.send", reprise.Uses(provider))
 	welcome := reprise.NewOrchestrator[string, reprise.None]("welcome")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, send, say("welcome,"))
 	reprise.Bind(registry, welcome, func(o *reprise.Orchestration, name string) (reprise.None, error) { return send.Call(o, name) })
 
@@ -54,7 +54,7 @@ func ExampleSchedule() {
 	report := reprise.NewOrchestrator[string, reprise.None]("report")
 	sent := make(chan string)
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, send, reprise.NoOutput(func(ctx context.Context, region string) error {
 		select {
 		case sent <- region:
@@ -82,7 +82,7 @@ func ExampleWithActivityInterceptor() {
 	send := reprise.NewActivity[string, reprise.None]("mail.send")
 	welcome := reprise.NewOrchestrator[string, reprise.None]("welcome")
 
-	registry := reprise.NewRegistry(reprise.Edition(2), reprise.WithActivityInterceptor(announce))
+	registry := reprise.NewRegistry(reprise.WithActivityInterceptor(announce))
 	reprise.Bind(registry, send, say("welcome,"))
 	reprise.Bind(registry, welcome, func(o *reprise.Orchestration, name string) (reprise.None, error) { return send.Call(o, name) })
 

@@ -15,7 +15,7 @@ func ExampleEvent() {
 	approved := reprise.NewEvent[string]("approved")
 	publish := reprise.NewOrchestrator[string, string]("publish")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, publish, func(o *reprise.Orchestration, article string) (string, error) {
 		by, err := approved.Await(o)
 		return article + " was approved by " + by, err
@@ -36,7 +36,7 @@ func ExampleQuery() {
 	paid := reprise.NewEvent[int]("paid")
 	order := reprise.NewOrchestrator[string, int]("order")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, order, func(o *reprise.Orchestration, item string) (int, error) {
 		stage.Handle(o, func(reprise.None) (string, error) { return "the " + item + " is not paid yet", nil })
 		return paid.Await(o)
@@ -56,7 +56,7 @@ func ExampleUpdate() {
 	bid := reprise.NewUpdate[int, string]("bid")
 	auction := reprise.NewOrchestrator[int, int]("auction")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, auction, func(o *reprise.Orchestration, enough int) (int, error) {
 		highest := 0
 		bid.Check(o, func(amount int) error {
@@ -99,7 +99,7 @@ func ExampleStream() {
 	generate := reprise.NewActivity[string, reprise.None]("model.generate")
 	answer := reprise.NewOrchestrator[string, reprise.None]("answer")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, generate, reprise.NoOutput(func(ctx context.Context, text string) error {
 		for word := range strings.FieldsSeq(text) {
 			if err := words.Write(ctx, word); err != nil {

@@ -15,7 +15,7 @@ func ExampleAll() {
 	count := reprise.NewActivity[string, int]("letters.count")
 	measure := reprise.NewOrchestrator[[2]string, []int]("measure")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, count, func(_ context.Context, word string) (int, error) { return len(word), nil })
 	reprise.Bind(registry, measure, func(o *reprise.Orchestration, words [2]string) ([]int, error) {
 		return reprise.All(o, count.Start(o, words[0]), count.Start(o, words[1]))
@@ -32,7 +32,7 @@ func ExampleMap() {
 	count := reprise.NewActivity[string, int]("letters.count")
 	measure := reprise.NewOrchestrator[[]string, []int]("measure")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, count, func(_ context.Context, word string) (int, error) { return len(word), nil })
 	reprise.Bind(registry, measure, func(o *reprise.Orchestration, words []string) ([]int, error) {
 		return reprise.Map(o, words, reprise.Limit(2), func(o *reprise.Orchestration, word string) reprise.Future[int] {
@@ -52,7 +52,7 @@ func ExampleWaitGroup() {
 	upload := reprise.NewActivity[string, string]("image.upload")
 	album := reprise.NewOrchestrator[[]string, []string]("album")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, resize, func(_ context.Context, image string) (string, error) { return "small-" + image, nil })
 	reprise.Bind(registry, upload, func(_ context.Context, image string) (string, error) { return "/images/" + image, nil })
 	reprise.Bind(registry, album, func(o *reprise.Orchestration, images []string) ([]string, error) {
@@ -84,7 +84,7 @@ func ExampleRace() {
 	approved := reprise.NewEvent[string]("approved")
 	publish := reprise.NewOrchestrator[time.Duration, string]("publish")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, publish, func(o *reprise.Orchestration, patience time.Duration) (string, error) {
 		approval := approved.Receive(o)
 		first, err := reprise.Race(o, approval, o.Timer(patience))
@@ -109,7 +109,7 @@ func ExampleOrchestration_Within() {
 	quote := reprise.NewActivity[string, int]("price.quote", reprise.NoEffect())
 	price := reprise.NewOrchestrator[string, int]("price")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, quote, func(ctx context.Context, item string) (int, error) {
 		<-ctx.Done() // the supplier never answers
 		return 0, ctx.Err()

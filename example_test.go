@@ -23,7 +23,7 @@ func Example() {
 		fulfil  = reprise.NewOrchestrator[string, string]("order.fulfil")
 	)
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, fulfil, func(o *reprise.Orchestration, item string) (string, error) {
 		price, err := reserve.Call(o, item)
 		if err != nil {
@@ -53,7 +53,7 @@ func ExampleAttempt() {
 	pay := reprise.NewOrchestrator[int, reprise.None]("pay")
 	charged := map[string]int{} // the bank's record, by idempotency key
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, charge, reprise.NoOutput(func(ctx context.Context, amount int) error {
 		attempt := reprise.Attempt(ctx)
 		fmt.Println("attempt", attempt.Number)
@@ -80,7 +80,7 @@ func ExampleHeartbeat() {
 	importRows := reprise.NewActivity[[]string, int]("rows.import", reprise.Retry(3, time.Millisecond))
 	load := reprise.NewOrchestrator[[]string, int]("load")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, importRows, func(ctx context.Context, rows []string) (int, error) {
 		done, err := reprise.Progress[int](ctx)
 		if err != nil {
@@ -114,7 +114,7 @@ func ExampleHeartbeat() {
 func ExampleOrchestration_Sleep() {
 	remind := reprise.NewOrchestrator[time.Duration, bool]("remind")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, remind, func(o *reprise.Orchestration, wait time.Duration) (bool, error) {
 		due := o.Now().Add(wait) // not time.Now, which would differ in a replay
 		err := o.Sleep(wait)
@@ -132,7 +132,7 @@ func ExampleOrchestrator_Call() {
 	ship := reprise.NewOrchestrator[string, string]("parcel.ship")
 	order := reprise.NewOrchestrator[string, string]("order")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, ship, func(o *reprise.Orchestration, item string) (string, error) {
 		return fmt.Sprint(o.InstanceID(), " ships the ", item), nil
 	})
@@ -151,7 +151,7 @@ func ExampleOrchestrator_ContinueAsNew() {
 	ready := reprise.NewActivity[int, bool]("export.ready", reprise.NoEffect())
 	poll := reprise.NewOrchestrator[int, int]("export.poll")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, ready, func(_ context.Context, round int) (bool, error) { return round == 3, nil })
 	reprise.Bind(registry, poll, func(o *reprise.Orchestration, round int) (int, error) {
 		if done, err := ready.Call(o, round); done || err != nil {
@@ -174,7 +174,7 @@ func ExampleOrchestration_Patched() {
 	check := reprise.NewActivity[string, reprise.None]("fraud.check")
 	order := reprise.NewOrchestrator[string, reprise.None]("order")
 
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, check, say("check"))
 	reprise.Bind(registry, order, reprise.NoOutput(func(o *reprise.Orchestration, customer string) error {
 		if o.Patched("fraud-check") {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// With [Recommended], code refuses an input or a state of which it would drop a field. The code itself checks that,
+// Code refuses an input or a state of which it would drop a field. The code itself checks that,
 // because only it has the codec and the type. So it needs no knowledge of other releases, and no setting of a node.
 
 // fieldCheck looks for the fields that a type drops. A nil one finds none.
@@ -25,19 +25,18 @@ type fieldCheck struct {
 }
 
 func newFieldCheck(r *Registry, t reflect.Type, what string) *fieldCheck {
-	if !r.recommended || t == reflect.TypeFor[Outcome]() || !fields.In(t) { // leaders write an Outcome
+	if t == reflect.TypeFor[Outcome]() || !fields.In(t) { // leaders write an Outcome
 		return nil
 	}
 	return &fieldCheck{codec: r.codec, declared: fields.Declare(t, isCustom(r.codec)), what: what}
 }
 
-// ruleFor says how the input of a call is checked, if at all. For an orchestrator, the edition of the run decides.
-func (c *fieldCheck) ruleFor(call any) (rule fields.Rule, applies bool) {
-	run, isRun := call.(*OrchestrationCall)
-	if rule = fields.NonEmpty; isRun && run.h.Quiet() {
-		rule = fields.OnReplay
+// ruleFor says how the input of a call is checked.
+func ruleFor(call any) fields.Rule {
+	if run, ok := call.(*OrchestrationCall); ok && run.h.Quiet() {
+		return fields.OnReplay
 	}
-	return rule, c != nil && (!isRun || run.registry.recommended)
+	return fields.NonEmpty
 }
 
 // loss returns a *[PayloadError] if value lacks a field of the payload from which it was decoded, or if the codec has a

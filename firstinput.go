@@ -13,14 +13,10 @@ import (
 	"github.com/reprise-run/reprise/internal/snapshot"
 )
 
-// With [Recommended], a retry and an undo get the input with which their step ran. Older programs may rely on the
-// opposite: that a new release repairs the input of a call that is open.
+// A retry and an undo get the input with which their step ran, even if a later release computes another.
 
 // firstInput is called before a call begins. repeats says whether the code may make further attempts.
 func (o *Orchestration) firstInput(name string, repeats bool) *engine.FirstInput {
-	if !o.registry.recommended {
-		return nil
-	}
 	keys, plain := envelope.Split(o.registry.codec)
 	return o.h.FirstInputOf(name, repeats, keys, plain == JSON)
 }

@@ -16,7 +16,7 @@ var errOverrun = errors.New("its result was dropped")
 // standingStep is a step that its saga would undo.
 type standingStep struct {
 	what string
-	// future is nil for [Saga.Add].
+	// future is nil for [Saga.OnFailure].
 	future *future
 	// by is the branch that answers for it. The branches from which that one stems answer for it, too.
 	by *branch
@@ -62,7 +62,7 @@ func (step *sagaStep) keepInForce(o *Orchestration) {
 // stand notes that the step is in force, until it is released.
 func (step *sagaStep) stand(o *Orchestration, release func()) {
 	standing := &standingStep{what: step.what, future: step.future, by: o.branch(), release: release}
-	if step.inForce = standing; !o.edition2() {
+	if step.inForce = standing; o.hasOldRules() {
 		return
 	}
 	if o.standing == nil {

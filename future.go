@@ -18,8 +18,7 @@ type Future[T any] struct{ f *future }
 //
 // If the scope of o is canceled in the meantime, a timer or a wait for a message returns a *[CanceledError]. A call of
 // that scope is asked to end, and Await returns what has happened: its result, an error with one of your codes, or
-// [ErrCanceled]. For an activity, that also is [ErrNotBegun] or [ErrOutcomeUnknown]. Before edition 2, Await waits only
-// for a sub-orchestration.
+// [ErrCanceled]. For an activity, that also is [ErrNotBegun] or [ErrOutcomeUnknown].
 func (f Future[T]) Await(o *Orchestration) (T, error) { return valueOf[T](f.f, f.f.await(o)) }
 
 func (f *future) await(o *Orchestration) error {
@@ -49,17 +48,13 @@ func (f *future) await(o *Orchestration) error {
 func (f Future[T]) Done() bool { return f.f.isDone() }
 
 func (f *future) isDone() bool {
-	if f != nil && f.o.edition2() {
-		return f.tryTake()
-	}
-	if f != nil && !f.done && f.arrival != nil {
-		f.o.h.Refresh(f.arrival)
-	}
-	if f == nil || !f.done {
+	switch {
+	case f == nil:
 		return false
+	case f.o.hasOldRules():
+		return f.oldIsDone()
 	}
-	f.read()
-	return true
+	return f.tryTake()
 }
 
 // Cancel says that the value is not needed any more. See [Future.Await] for its outcome. An
@@ -179,7 +174,7 @@ type future struct {
 	// shield is for [future.moveToShield].
 	shield *scope
 
-	// From edition 2 on, message is set for an event or an update, and call while a call is not done.
+	// message is set for an event or an update, and call while a call is not done. The old rules set neither.
 	message *messageWait
 	call    *attempts
 	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
@@ -266,7 +261,7 @@ func (f *future) giveBack(err error, patch string) {
 // endWithScope is [future.end] for a cancellation of its scope.
 func (f *future) endWithScope(err *CanceledError) {
 	switch {
-	case !f.o.edition2():
+	case f.o.hasOldRules():
 		if err == errReturned && f.askToEnd != nil || f.moveToShield() { // sub-orchestrations may outlive their parent
 			return
 		}
@@ -308,7 +303,7 @@ func (f *future) end(err error, reason string) {
 //
 //	quotes, err := reprise.All(o, Quote.Start(o, "A"), Quote.Start(o, "B"))
 func All[T any](o *Orchestration, fs ...Future[T]) ([]T, error) {
-	if o = o.here(); o.edition2() && o.scope.whyNoMessage() == nil {
+	if o = o.here(); !o.hasOldRules() && o.scope.whyNoMessage() == nil {
 		all := futuresOf(o, fs)
 		listen(all...)
 		defer stopListening(all...)

@@ -13,7 +13,7 @@ import (
 
 // ErrNotBegun says that an attempt of an activity, or a sub-orchestration, certainly never began. Earlier attempts, if
 // there were any, have failed with ordinary errors. So there is nothing to undo. The error also is the reason, such as
-// [ErrTimeout]. Before edition 2, an activity that is canceled while it waits has it only after [AwaitEnd].
+// [ErrTimeout].
 var ErrNotBegun = NewError("reprise.not_begun", "it never began")
 
 // withoutNotBegun returns the cause for a cancellation. That becomes the error of other steps, which may have begun.
@@ -55,34 +55,7 @@ func (e *ofOtherStep) As(target any) bool { return errors.As(e.error, target) }
 // DefaultGrace is how long an orchestrator waits at most for an activity that was canceled or has timed out.
 const DefaultGrace = 30 * time.Second
 
-// AwaitEnd waits until the futures are done, and until the functions of their activities have ended.
-// Such a function may run on after a cancellation or a timeout, and cleanup should not run beside it. The grace limits
-// the wait for it, and counts from the cancellation or the timeout; 0 means [DefaultGrace].
-//
-//	charge := Charge.Start(o, order)
-//	if _, err := charge.Await(o); err != nil {
-//		reprise.AwaitEnd(o, time.Minute, charge)
-//		if _, err := charge.Await(o); !errors.Is(err, reprise.ErrNotBegun) {
-//			// refund, in o.Shielded
-//		}
-//	}
-//
-// Afterwards, the error of a canceled activity that never began also is [ErrNotBegun]. That needs a call before any other
-// wait follows the cancellation, so pass all futures at once.
-//
-// AwaitEnd also waits in a canceled scope. It does not wait for a canceled operation of an entity.
-// From edition 2 on, [Future.Await] does all this.
-func AwaitEnd(o *Orchestration, grace time.Duration, futures ...Awaitable) {
-	all := make([]*future, len(futures))
-	for i, f := range futures {
-		all[i] = f.of(o)
-	}
-	awaitEnd(o, grace, all)
-	for _, f := range all {
-		f.trail.tells = true
-	}
-}
-
+// awaitEnd waits until the futures are done, and the functions of their activities have ended or have had their grace.
 func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 	for _, f := range all {
 		if f.trail.follow(grace); f.done {
@@ -111,7 +84,7 @@ type trail struct {
 	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
 	// cancellation.
 	notBegun, declined bool
-	// tells is true after [AwaitEnd], and from edition 2 on.
+	// tells is true if the error may say that the call never began. Under the old rules, only oldruns.AwaitEnd sets it.
 	tells bool
 	// refused is true if a cancellation has refused the call.
 	refused bool

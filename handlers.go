@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// From edition 2 on, the handler and the check of an update end with their scope. Then those of an outer scope apply again.
+// The handler and the check of an update end with their scope. Then those of an outer scope apply again.
 
 // scoped has the functions that scopes have set for each update, the newest last.
 type scoped[F any] map[string][]scopedFunc[F]
@@ -48,7 +48,7 @@ func (o *Orchestration) owner() *Orchestration {
 }
 
 func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) {
-	if !o.edition2() {
+	if o.hasOldRules() {
 		o.h.CheckUpdates(name, check)
 		return
 	}
@@ -75,7 +75,7 @@ func (o *Orchestration) handleUpdates(name, what string, out reflect.Type, fn fu
 		})
 	}
 	install := func() { o.h.HandleUpdatesUntil(name, o.scope.passedDeadline(), handle) }
-	if install(); !o.edition2() {
+	if install(); o.hasOldRules() {
 		return
 	}
 	if o.updateHandlers.set(name, o.scope, install) {

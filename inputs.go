@@ -17,7 +17,7 @@ func (r *Registry) Inputs() history.Inputs {
 	defer r.mu.Unlock()
 	return history.Inputs{
 		Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators),
-		Messages: declaredMessages.Describe(!isCustom(r.codec)), Checked: r.recommended,
+		Messages: declaredMessages.Describe(!isCustom(r.codec)), Checked: true,
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/fields"
 )
 
-// From edition 2 on, code does not drop a field of an event or an update that another release declares. Nodes know
+// Code does not drop a field of an event or an update that another release declares. Nodes know
 // the releases, and name those fields with each turn.
 
 // declaredMessages belongs to the process, because no registry hears of a message before a run waits for it.
@@ -30,7 +30,7 @@ func messageKey(what string) string { return strings.ToLower(what) }
 // messageLoss is [fieldCheck.loss] for a message that the code reads as a t.
 func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect.Type) error {
 	all := o.h.CodecLog().NewFields
-	if all == nil || !o.edition2() {
+	if all == nil || o.hasOldRules() {
 		return nil
 	}
 	check := newFieldCheck(o.registry, t, what)
@@ -60,7 +60,7 @@ func (o *Orchestration) parkAtLoss(what string, data history.Payload, t reflect.
 // refuseLoss refuses the updates of which a t would drop a field. They count as unhandled, so another release may take
 // them, and their message IDs stay free.
 func (u update) refuseLoss(o *Orchestration, t reflect.Type) {
-	if !o.edition2() {
+	if o.hasOldRules() {
 		return
 	}
 	o.h.ScreenUpdates(u.name, func(input history.Payload) (history.Payload, *history.Failure) {

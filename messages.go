@@ -25,8 +25,8 @@ type event struct {
 	needsData bool
 }
 
-// NewEvent declares an event. Do that in a variable of a package, so that other releases learn of its fields. From
-// edition 2 on, a run waits instead of dropping one of them.
+// NewEvent declares an event. Do that in a variable of a package, so that other releases learn of its fields. A run
+// then waits instead of dropping one of them.
 func NewEvent[T any](name string) Event[T] {
 	return Event[T]{event{name: name, what: declareMessage("event", name, reflect.TypeFor[T]())}}
 }
@@ -66,8 +66,7 @@ func (e Event[T]) Name() string { return e.plain.name }
 
 // Receive returns a future of the next event of this name. Events are buffered until they
 // are received, in the order in which they arrived. The future takes an event only when the code
-// awaits it, lets it win a race, or finds it done. Before edition 2, the oldest future that is not canceled gets the next
-// event, whether or not the code looks at it.
+// awaits it, lets it win a race, or finds it done.
 func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	return Future[T]{e.plain.receive(o, reflect.TypeFor[T]())}
 }
@@ -168,7 +167,7 @@ func (e Event[T]) Await(o *Orchestration) (T, error) { return e.Receive(o).Await
 
 // Send sends the event to an instance, which may be the sender itself. It is delivered
 // exactly once and in order, after the sender's decision is committed. An instance that
-// does not exist or has ended drops it; in edition 2, the task hub then lists it. The error says that the
+// does not exist or has ended drops it, and the task hub lists it. The error says that the
 // name, the ID or the data is invalid, or that the scope is canceled.
 func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
 	sent, err := e.plain.sent(from, to, data)
@@ -249,7 +248,7 @@ type update struct {
 	skip bool
 }
 
-// NewUpdate declares an update. From edition 2 on, a run refuses one of which it would drop a field; see [NewEvent].
+// NewUpdate declares an update. A run refuses one of which it would drop a field; see [NewEvent].
 func NewUpdate[In, Out any](name string) Update[In, Out] {
 	declareMessage("update", name, reflect.TypeFor[In]())
 	return Update[In, Out]{update{name: name}}
@@ -275,7 +274,7 @@ func (u update) what() string {
 
 // Check sets a function that accepts or refuses each update. If it returns an error, the
 // caller gets that error, and nothing is recorded. Like the handler of a [Query], check
-// must not change anything. From edition 2 on, an update that has waited is checked again when the code takes it.
+// must not change anything. An update that has waited is checked again when the code takes it.
 //
 // Updates are refused until [Update.Check], [Update.Handle] or [Update.Receive] is called
 // for their name. So call one of them before the orchestrator waits for the first time.
@@ -293,10 +292,9 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 // fn runs on the orchestrator's goroutine while the orchestrator waits. It may change the
 // orchestrator's variables, start activities, timers and other orchestrations, and call a
 // [Local] activity. It must not wait; use [Update.Receive] for that, or start a coroutine with [Orchestration.Go].
-// It does not run during a local activity. If it panics, the instance is parked. In edition 0 without
-// [ParkOnPanic], the update fails instead, and the orchestration continues.
+// It does not run during a local activity. If it panics, the instance is parked.
 //
-// From edition 2 on, the handler ends when the scope of o ends or is canceled. Later updates are refused.
+// The handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
 	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), fn))
 }

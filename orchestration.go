@@ -65,7 +65,7 @@ type running struct {
 	cleanupErrors []error
 	// checks has the steps that a person must check.
 	checks map[*check]moment
-	// standing has the steps that sagas would undo, from edition 2 on.
+	// standing has the steps that sagas would undo. The old rules do not fill it.
 	standing map[*standingStep]moment
 	// failed is true once the error of the run is final.
 	failed bool
@@ -93,6 +93,7 @@ type running struct {
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
+	h.BeginEdition(r.edition)
 	started := h.Started()
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
@@ -114,9 +115,6 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	h.OnCancel(func(reason string) { cancel(&CanceledError{Reason: reason}) })
 	return o
 }
-
-// edition2 reports whether the execution follows the rules of edition 2.
-func (r *running) edition2() bool { return r.h.Edition() >= 2 }
 
 // InstanceID returns the ID of the instance. A fork returns the ID of the original until the place at
 // which it begins.
@@ -157,8 +155,8 @@ func (o *Orchestration) SetCustomStatus(v any) error {
 //
 // A timer never fires early by the clock of the partition's leader.
 //
-// For a fixed deadline, pass deadline.Sub(o.Now()), even if that is negative. The timer then fires at once. From
-// edition 2 on, it also wins a [Race] against the messages that have arrived after the deadline.
+// For a fixed deadline, pass deadline.Sub(o.Now()), even if that is negative. The timer then fires at once. It
+// also wins a [Race] against the messages that have arrived after the deadline.
 func (o *Orchestration) Timer(d time.Duration) Future[None] { return o.timer(d, 0) }
 
 func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
@@ -236,7 +234,7 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 		o.h.AsBranch(b, func() { done = ready() })
 		return done
 	})
-	if err == nil && o.edition2() { // a future that was canceled is done, too
+	if err == nil && !o.hasOldRules() { // a future that was canceled is done, too
 		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.canceled != error(ErrCanceled) }); i >= 0 {
 			return o.refuse(asked[i].canceled, seeksWork)
 		}

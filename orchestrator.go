@@ -23,8 +23,6 @@ type Orchestrator[In, Out any] struct{ plain orchestrator }
 
 type orchestrator struct {
 	name, version string
-	edition       int // see [Orchestrator.Edition]
-	hasEdition    bool
 }
 
 // NewOrchestrator declares an orchestrator.
@@ -48,12 +46,11 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	if err := checkBinding(r, "orchestration", d.name, fn, taken); err != nil {
 		return err
 	}
-	edition, err := d.editionIn(r)
-	if err := cmp.Or(err, checkVersion(d.version)); err != nil {
+	if err := checkVersion(d.version); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
 	what := fmt.Sprintf("orchestration %q", d.name)
-	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck(r.protected(), fn.in, "input of "+what), fn.newInput,
+	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput,
 		func(c *OrchestrationCall, in any) (any, error) {
 			return toEnd(c.Orchestration, func() (any, error) {
 				out, err := fn.call(c.Orchestration, in)
@@ -62,7 +59,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 			})
 		}))
 	program := func(h *engine.Handle) (history.Payload, *history.Failure) {
-		o := r.beginRun(h, edition)
+		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error
 		engine.CallUser(func() { output, err = run(&OrchestrationCall{o}, h.Started().Input) })
@@ -77,7 +74,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 			h.ContinueAsNew(next.input, next.version)
 			return nil, nil
 		}
-		if err == nil && o.continues && o.edition2() { // earlier editions fail below, and undo nothing
+		if err == nil && o.continues && !o.hasOldRules() { // the old rules fail below, and undo nothing
 			err = errNotReturned
 		}
 		if err != nil && o.succeeded && len(o.kept) > 0 && h.Corrected(patches.UndoesAfterSuccess) {
@@ -113,8 +110,7 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 // [ErrInstanceExists] if the chosen ID is in use, see [ChildID].
 //
 // Canceling the future or the scope of o asks the sub-orchestration to end. It may clean up,
-// and its outcome still arrives. It does not outlive its scope; see [Orchestration.Scope]. Before edition 2, it
-// continues if the parent ends without waiting for it.
+// and its outcome still arrives. It does not outlive its scope; see [Orchestration.Scope].
 func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOption) Future[Out] {
 	return Future[Out]{d.plain.start(o, in, reflect.TypeFor[In](), opts)}
 }
@@ -161,7 +157,7 @@ func (d Orchestrator[In, Out]) Call(o *Orchestration, in In, opts ...ChildOption
 
 // StartDetached starts an orchestration without a parent, and returns its instance ID. The
 // orchestration does not depend on its starter, and its outcome is not reported to the
-// starter, unless that is an entity and wants it; see [TellEnd]. If an instance has the chosen
+// starter, unless that is an entity and wants it; see [TellEndTo]. If an instance has the chosen
 // ID, live or ended, nothing is started, and the starter is not told. So the same ID never runs
 // twice. The error says that the input or an option is invalid; [Retry] and [RetryWith] are not
 // allowed.
@@ -217,7 +213,7 @@ func (d orchestrator) input(c Codec, what string, in any, options childOptions) 
 func (o *Orchestration) Parent() *history.ParentInstance { return o.h.Started().Parent }
 
 // ChildOption sets how an orchestration is started by another one: [ChildID], [ChildTags],
-// [ChildVersion], [InQueue], [ReplaceCompleted], [Retry], [RetryWith], [TellEnd], [TellEndTo], [Timeout].
+// [ChildVersion], [InQueue], [ReplaceCompleted], [Retry], [RetryWith], [TellEndTo], [Timeout].
 type ChildOption interface{ child(*childOptions) }
 
 type childOptions struct {
@@ -231,7 +227,7 @@ type childOptions struct {
 	err     error
 
 	replacesCompleted bool
-	tellEndOf         string // the entity that has the operation tellEnd, if that is known
+	tellEndOf         string // the entity that has the operation tellEnd
 }
 
 // applyChild applies the options of a start, and adds the tags that it inherits.
@@ -286,42 +282,6 @@ func ChildVersion(version string) ChildOption {
 	return childOption(func(s *childOptions) { s.version = version })
 }
 
-// Outcome says how an orchestration ended. It is the input of the operation that [TellEnd] names.
-type Outcome = history.Outcome
-
-// TellEnd lets an entity follow an orchestration that one of its operations starts with
-// [Orchestrator.StartDetached]. When the orchestration has ended, the entity gets a signal for the
-// operation, once for each end:
-//
-//	Ended = reprise.NewOperation[reprise.Outcome, reprise.None](Queue, "ended")
-//
-//	id, err := Work.StartDetached(e, in, reprise.TellEnd(Ended.Name()))
-//
-// The signal also comes if the orchestration was canceled or terminated, or was not started because
-// an instance has its ID. An orchestration that is rewound and ends again tells it again. If the
-// entity was deleted meanwhile, [EntityContext.Exists] returns false in the operation.
-//
-// Prefer [TellEndTo], which checks the operation.
-//
-// "reprise list --parent @NAME@KEY" lists the orchestrations that an entity follows, and [EntityContext.Cancel]
-// cancels one.
-func TellEnd(operation string) ChildOption {
-	return childOption(func(s *childOptions) {
-		s.tellEnd, s.tellEndOf = operation, ""
-		if err := history.ValidateOperationName(operation); err != nil {
-			s.err = errors.Join(s.err, fmt.Errorf("tell its end: %w", err))
-		}
-	})
-}
-
-// refuseTellEnd returns an error if [TellEnd] is set. It is for starters that are not entities.
-func (s childOptions) refuseTellEnd() error {
-	if s.tellEnd != "" {
-		return errors.New("TellEnd is only for StartDetached in an operation of an entity; an orchestration waits for the end with Start or Call")
-	}
-	return nil
-}
-
 // ContinueAsNew restarts the orchestration with a new input and an empty history. Use it
 // in orchestrations that run for a long time, because their history would grow without
 // limit. The orchestrator must return the error. If it returns nil instead, it fails.
@@ -360,7 +320,7 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	if err := checkVersion(next.version); err != nil {
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
-	if o.continues = true; o.edition2() {
+	if o.continues = true; !o.hasOldRules() {
 		o.root.continued = true
 		o.h.StopHandlers()
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 )
 
-// From edition 2 on, a message is taken only by code that reads it. So the future of a message is in the engine's line
+// A message is taken only by code that reads it. So the future of a message is in the engine's line
 // only while code waits for it, and gives back what the code has not taken. Futures rank by their place in the history.
 
 // messageWait is the state of such a future.
@@ -37,7 +37,7 @@ func (f *future) expect(name string, register func()) {
 			f.o.h.Cancel(f.arrival, reason)
 		}
 	}
-	if !f.o.edition2() {
+	if f.o.hasOldRules() {
 		register()
 		return
 	}

@@ -94,7 +94,7 @@ func CancelOldest() QueueOption {
 }
 
 // CancelWithoutPlace is [CancelOldest], and also cancels a run that is in [Orchestration.WithoutPlace]. Such a run
-// then frees a place of [InAll], but still counts for [PerKey]. The option needs format level 6.
+// then frees a place of [InAll], but still counts for [PerKey].
 func CancelWithoutPlace() QueueOption {
 	return func(q *Queue) { q.setWhenFull(history.FullCancelsWithoutPlace) }
 }

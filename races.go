@@ -2,7 +2,6 @@ package reprise
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -25,23 +24,30 @@ import (
 //	}
 //	approved, err := approval.Await(o)
 //
-// Race cancels the losers. From edition 2 on, it waits until they have ended. A call that has lost may succeed after all,
+// Race cancels the losers, and waits until they have ended. A call that has lost may succeed after all,
 // and its Await says so. If the code does not look, the status names the call for a person.
 func Race(o *Orchestration, cases ...Awaitable) (int, error) {
+	first, err := o.race(cases)
+	if err != nil {
+		return -1, err
+	}
+	return first, nil
+}
+
+// race is [Race]. With an error, it returns the index of a canceled future.
+func (o *Orchestration) race(cases []Awaitable) (int, error) {
 	if len(cases) == 0 {
-		panic(misuse("Race needs at least one future"))
+		panic(misuse("Race and Any need at least one future"))
 	}
 	o = o.here()
 	futures := futuresOf(o, cases)
-	if !o.edition2() { // the same decisions as Select, so that it can replace that in open runs
-		first := Select(o, cases...)
-		if f := futures[first]; f.aborted || f.ending && errors.Is(f.err, ErrCanceled) {
-			return -1, f.amongOthers(f.err)
-		}
-		return first, nil
+	if o.hasOldRules() {
+		return o.oldRace(futures)
 	}
 	first, err := o.first(futures)
-	o.dropLosers(futures)
+	if o.dropLosers(futures); err != nil {
+		first = max(0, slices.IndexFunc(futures, func(f *future) bool { return f.aborted }))
+	}
 	return first, err
 }
 
@@ -84,32 +90,12 @@ func Any[T any](o *Orchestration, fs ...Future[T]) (int, T, error) {
 	for i, f := range fs {
 		cases[i] = f
 	}
-	first := Select(o, cases...)
+	first, _ := o.race(cases)
 	v, err := fs[first].outcome()
-	if f := fs[first].f; f.aborted && len(fs) > 1 && (o.edition2() || f.trail.refused) {
+	if f := fs[first].f; f.aborted && len(fs) > 1 && (!o.hasOldRules() || f.trail.refused) {
 		err = f.amongOthers(err)
 	}
 	return first, v, err
-}
-
-// Select is [Race] without an error. After a cancellation it returns the index of a canceled future, so the code must
-// await the winner. Prefer Race.
-func Select(o *Orchestration, cases ...Awaitable) int {
-	if len(cases) == 0 {
-		panic(misuse("Select and Any need at least one future"))
-	}
-	if o.edition2() {
-		first, err := Race(o, cases...)
-		if err != nil {
-			first = max(0, slices.IndexFunc(cases, func(c Awaitable) bool { return c.of(o).aborted }))
-		}
-		return first
-	}
-	q := enqueue(o, futuresOf(o, cases))
-	first := q.next()
-	q.futures[first].read()
-	q.cancelRest(ErrCanceled, "")
-	return first
 }
 
 // First is like [Race], but cancels nothing. Use it in a loop whose rounds share a future:
@@ -123,38 +109,16 @@ func Select(o *Orchestration, cases ...Awaitable) int {
 //		}
 //		add(item.Await(o))
 //	}
-//
-// Before edition 2, the future of a message that has lost takes the next one, unless you cancel it.
 func First(o *Orchestration, cases ...Awaitable) (int, error) {
 	if len(cases) == 0 {
 		panic(misuse("First needs at least one future"))
 	}
 	futures := futuresOf(o, cases)
-	if o.edition2() {
-		return o.here().first(futures)
+	if o.hasOldRules() {
+		return o.oldFirst(futures)
 	}
-	first := -1
-	o.wait(func() bool {
-		ending := false // a sub-orchestration ends before its parent
-		for i, f := range futures {
-			switch {
-			case !f.done:
-				ending = ending || f.ending
-			case !f.isCanceledBy(o.scope) && (first < 0 || f.order < futures[first].order):
-				first = i
-			}
-		}
-		return first >= 0 || o.scope.err != nil && !ending
-	})
-	if first < 0 {
-		return first, o.refuse(o.scope.err, waits)
-	}
-	futures[first].read()
-	return first, nil
+	return o.here().first(futures)
 }
-
-// isCanceledBy reports whether the future is done because the scope was canceled.
-func (f *future) isCanceledBy(s *scope) bool { return s.err != nil && f.err == error(s.err) }
 
 // Result is the outcome of a future.
 type Result[T any] struct {
@@ -175,10 +139,10 @@ func AsCompleted[T any](o *Orchestration, fs ...Future[T]) iter.Seq2[int, Result
 			i := q.next()
 			v, err := fs[i].outcome()
 			if !yield(i, Result[T]{v, err}) {
-				if o.edition2() {
-					o.dropLosers(q.futures)
-				} else {
+				if o.hasOldRules() {
 					q.cancelRest(ErrCanceled, "")
+				} else {
+					o.dropLosers(q.futures)
 				}
 				return
 			}
@@ -189,29 +153,23 @@ func AsCompleted[T any](o *Orchestration, fs ...Future[T]) iter.Seq2[int, Result
 // WithTimeout waits for f for at most d. When the time is over, it cancels f and returns
 // [ErrTimeout].
 //
-// From edition 2 on, it waits until a canceled call has ended, and returns its real outcome if it has one after all.
+// It waits until a canceled call has ended, and returns its real outcome if it has one after all.
 // Otherwise the timeout of an activity also is [ErrNotBegun] or [ErrOutcomeUnknown].
 func WithTimeout[T any](o *Orchestration, d time.Duration, f Future[T]) (T, error) {
 	if f.of(o).done && f.f.take() {
 		return f.outcome()
 	}
 	timer := o.Timer(d)
-	if o.edition2() {
-		first, _ := Race(o, f, timer) // after a cancellation, f has the error
-		v, err := f.outcome()
-		if first == 1 && f.f.aborted {
-			text := fmt.Sprintf("%s: no outcome within %v: %v", f.f.what, d, ErrTimeout)
-			return v, o.stepError(&timeoutError{text, err}, f.f.cleanup)
-		}
-		return v, err
+	if o.hasOldRules() {
+		return valueOf[T](f.f, o.oldTimeout(d, f.f, timer.f))
 	}
-	if Select(o, f, timer) == 0 {
-		return f.outcome()
+	first, _ := Race(o, f, timer) // after a cancellation, f has the error
+	v, err := f.outcome()
+	if first == 1 && f.f.aborted {
+		text := fmt.Sprintf("%s: no outcome within %v: %v", f.f.what, d, ErrTimeout)
+		return v, o.stepError(&timeoutError{text, err}, f.f.cleanup)
 	}
-	if timer.f.err != nil { // the scope was canceled; if f is a sub-orchestration, it may still end
-		return f.Await(o)
-	}
-	return *new(T), fmt.Errorf("%s: no outcome within %v: %w", f.f.what, d, o.timeout())
+	return v, err
 }
 
 // queue yields futures in the order in which they finish.

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -43,17 +44,13 @@ type Registry struct {
 
 // registryOptions are the options that [Registry.With] passes on.
 type registryOptions struct {
-	codec    Codec
-	logger   *slog.Logger
-	matching Matching
-	parks    bool // see [ParkOnPanic]
-	undated  bool // see [RewindIgnoresTimestamps]
-	// recommended is for the parts of [Recommended] that have no option of their own.
-	recommended bool
-	edition     int           // see [Edition]
-	grace       time.Duration // see [WithGrace]
-	defaults    activityDefaults
-	inherited   []string // see [InheritTags]
+	codec     Codec
+	logger    *slog.Logger
+	matching  Matching
+	edition   int           // what new runs record; see oldrules.go
+	grace     time.Duration // see [WithGrace]
+	defaults  activityDefaults
+	inherited []string // see [InheritTags]
 }
 
 // ActivityFunc is a bound activity with encoded input and output. It panics if the user's
@@ -71,29 +68,14 @@ func WithCodec(c Codec) RegistryOption { return func(r *Registry) { r.codec = c 
 // is slog.Default.
 func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.logger = l } }
 
-// ParkOnPanic makes a panic in orchestrator code park its instance. Nothing fails, and no [Saga] undoes anything. The
-// instance continues by itself when a repaired program, or the previous one, runs on a node or a worker. If it should
-// fail instead, use "reprise let-fail".
-//
-// This covers coroutines, update handlers, undo functions and deferred functions. It does not cover activities,
-// operations of entities, query handlers and update checks. A turn that exceeds a limit still fails.
-func ParkOnPanic() RegistryOption { return func(r *Registry) { r.parks = true } }
-
-// RewindIgnoresTimestamps keeps a step from acting again after a rewind if its input differs only in values of
-// [Orchestration.Now]. Do not use it if such a value selects the work, as in "all orders until now": the code would get
-// the old result for a later time. A step that runs again with its old idempotency key also gets its old input.
-func RewindIgnoresTimestamps() RegistryOption { return func(r *Registry) { r.undated = true } }
-
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
-	r := &Registry{registryOptions: registryOptions{codec: JSON}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
+	r := &Registry{registryOptions: registryOptions{codec: JSON, edition: patches.NewestEdition}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
 		opt(r)
 	}
-	if r.recommended {
-		r.codec = markingOutages(r.codec)
-	}
+	r.codec = markingOutages(r.codec)
 	return r
 }
 

@@ -189,7 +189,7 @@ type attempts struct {
 // start makes the first attempt.
 func (a *attempts) start() {
 	a.future.begun, a.about.First = true, a.o.h.Now()
-	if a.future.cancel = a.cancel; a.o.edition2() {
+	if a.future.cancel = a.cancel; !a.o.hasOldRules() {
 		a.future.call = a
 	}
 	a.attempt()
@@ -241,7 +241,7 @@ func (a *attempts) ended(p *engine.Promise) {
 		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done && !a.future.ending && a.fits(&wait) {
 			due := a.o.h.Now().Add(max(wait.least, 0))
 			a.waits, a.about.LastFailure = true, p.Failure.Brief()
-			if p.Failure.RetryAfter() == 0 && a.o.h.FormatLevel() >= history.EditionLevel {
+			if p.Failure.RetryAfter() == 0 {
 				a.about.Failures++
 			}
 			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })

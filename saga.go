@@ -44,7 +44,7 @@ type Saga struct {
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
 	panics int
-	// o is nil while the saga has only functions of Add, which gets none.
+	// o is nil before the first step.
 	o *Orchestration
 	// keeper is the branch in which it has succeeded, or nil. It also answers for later steps of the branches that
 	// began before that moment, keptAt. A newer branch uses the saga again.
@@ -52,10 +52,10 @@ type Saga struct {
 	keptAt moment
 }
 
-// sagaStep is a step, or a function given to [Saga.Add].
+// sagaStep is a step, or a function given to [Saga.OnFailure].
 type sagaStep struct {
 	what string
-	// future is that of the step; nil for [Saga.Add], which is always undone.
+	// future is that of the step; nil for [Saga.OnFailure], which is always undone.
 	future *future
 	undo   func(o *Orchestration) error
 	// straggler is true if it was added after the saga had failed.
@@ -98,7 +98,7 @@ type Undo[In, Out any] struct {
 	Done   bool
 }
 
-// Step starts a step and registers how to undo it. undo gets a copy of in, as it is now. From edition 1 on, that is
+// Step starts a step and registers how to undo it. undo gets a copy of in, as it is now. That is
 // the input with which the step ran, even if a later release computes another.
 //
 // undo must accept that there may be nothing to undo. A step that failed with an ordinary
@@ -150,12 +150,6 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 // The plan of a rewind shows what as work to restore by hand, so name the effect: "gift card payment".
 func (s *Saga) OnFailure(o *Orchestration, what string, undo func(o *Orchestration) error) {
 	s.o = o
-	s.Add(what, undo)
-}
-
-// Add is like [Saga.OnFailure], which you should use instead. Add does not know its run, so the status of a terminated
-// run names nothing of a saga that has only such functions.
-func (s *Saga) Add(what string, undo func(o *Orchestration) error) {
 	s.add(sagaStep{what: what, undo: undo})
 	s.lastAdd = nextMoment()
 }
@@ -175,9 +169,8 @@ func (s *Saga) add(step sagaStep) {
 	} else if s.failure != nil && s.failure.undo.scope.exited {
 		s.failure = nil
 	}
-	if s.steps = append(s.steps, step); s.o != nil {
-		s.keepInForce(s.o)
-	}
+	s.steps = append(s.steps, step)
+	s.keepInForce(s.o)
 }
 
 func (s *Saga) grace(o *Orchestration) time.Duration {
@@ -224,13 +217,13 @@ func (s *Saga) Undo(o *Orchestration, step Awaitable) error {
 // Compensate undoes the steps, newest first, if *err is not nil or the function panics.
 // Call it with defer, or in a deferred function; err must point to the named result.
 //
-// It first waits for steps that are still pending, and refuses new ones. From edition 2 on it also cancels them, together
+// It first waits for steps that are still pending, and refuses new ones. It also cancels them, together
 // with the coroutines that made steps, and the calls and coroutines that the function began since its first step. It then
 // adds the steps to *err that a person must check.
 //
 // Compensate runs to the end even if the orchestration is canceled. If a step cannot be
-// undone, it continues with the others and joins a *[CompensationError] to *err. From edition 2
-// on, the status also names the step, even if the run completes. Compensate undoes nothing if
+// undone, it continues with the others and joins a *[CompensationError] to *err. The
+// status also names the step, even if the run completes. Compensate undoes nothing if
 // the orchestration continues as new, or is terminated.
 func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// In a deferred function of the user, recover returns nil, and the panic goes on after
@@ -246,7 +239,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		}
 	}
 	succeeds := func() bool { return panicked == nil && !goesOn && o.succeeds(err) }
-	if o.edition2() && o.h.MayDecide() && succeeds() {
+	if !o.hasOldRules() && o.h.MayDecide() && succeeds() {
 		s.finish(o)
 	}
 	if succeeds() {
@@ -264,7 +257,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	}
 	born, woundDown := s.born, o.h.WindDown()
 	problem := o.Shielded(s.compensate)
-	if problem == nil && o.edition2() { // otherwise a rewind may be meant for the undo
+	if problem == nil && !o.hasOldRules() { // otherwise a rewind may be meant for the undo
 		woundDown()
 	}
 	if o.returned { // nobody looks at *err any more
@@ -341,7 +334,7 @@ func (s *Saga) compensate(o *Orchestration) error {
 	if !s.hasFunctions() {
 		defer o.pauseHandlers()()
 	}
-	if o.edition2() {
+	if !o.hasOldRules() {
 		b := o.branch()
 		b.undoes++
 		defer func() { b.undoes-- }()
@@ -366,7 +359,7 @@ func (s *Saga) beginUndo(o *Orchestration) engine.Undoing {
 
 // undoSteps waits for the steps and undoes them, newest first. It adds those to failed that it cannot undo.
 func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaStep, failed *CompensationError) {
-	o.scope.undoes = o.edition2()
+	o.scope.undoes = !o.hasOldRules()
 	leaveSteps(o.branch(), steps)
 	var futures []*future
 	for _, step := range steps {
@@ -386,10 +379,10 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 			continue
 		}
 		err := undoStep(o, undoing, steps[i])
-		if err == nil || o.edition2() { // which names the step itself
+		if err == nil || !o.hasOldRules() { // which names the step itself
 			releaseSteps(steps[i])
 		}
-		if o.edition2() {
+		if !o.hasOldRules() {
 			steps[i].nameIfUnsettled(o, err, failed)
 		}
 		if err != nil {

@@ -32,10 +32,10 @@ func (s *Saga) isStraggler() bool {
 	return !undo.opener.stemsFrom(b)
 }
 
-// refusal returns the future of a step that the saga refuses because it has failed, or nil. Before edition 2, a coroutine
+// refusal returns the future of a step that the saga refuses because it has failed, or nil. Under the old rules, a coroutine
 // may use the saga again after its undo.
 func (s *Saga) refusal(o *Orchestration) *future {
-	if !s.isStraggler() || o.Canceled() != nil || s.failure.undo.scope.exited && !o.edition2() || !o.h.Corrected(patches.UndoRefusesSteps) {
+	if !s.isStraggler() || o.Canceled() != nil || s.failure.undo.scope.exited && o.hasOldRules() || !o.h.Corrected(patches.UndoRefusesSteps) {
 		return nil
 	}
 	f := o.newFuture("step", s.failure.err)
@@ -46,7 +46,7 @@ func (s *Saga) refusal(o *Orchestration) *future {
 // undoStragglers undoes what coroutines have added to sagas after their undo. err is that of the orchestrator.
 func (o *Orchestration) undoStragglers(err error) {
 	for _, s := range o.straggling {
-		if s.failure != nil && s.hasStragglers() && (o.edition2() || err != nil && !IsContinueAsNew(searchable(err))) && o.h.Corrected(patches.UndoRefusesSteps) {
+		if s.failure != nil && s.hasStragglers() && (!o.hasOldRules() || err != nil && !IsContinueAsNew(searchable(err))) && o.h.Corrected(patches.UndoRefusesSteps) {
 			o.notUndone = errors.Join(o.notUndone, o.Shielded(s.compensate))
 		}
 	}
@@ -56,7 +56,7 @@ func (s *Saga) hasStragglers() bool {
 	return slices.ContainsFunc(s.steps, func(step sagaStep) bool { return step.straggler })
 }
 
-// hasFunctions reports whether [Saga.Add] was used. The saga does not know what these functions undo, or wait for.
+// hasFunctions reports whether [Saga.OnFailure] was used. The saga does not know what these functions undo, or wait for.
 func (s *Saga) hasFunctions() bool {
 	return slices.ContainsFunc(s.steps, func(step sagaStep) bool { return step.future == nil })
 }
@@ -64,7 +64,7 @@ func (s *Saga) hasFunctions() bool {
 // pauseHandlers keeps updates from their handlers while a saga of the orchestrator's function ends: the function may have
 // returned already.
 func (o *Orchestration) pauseHandlers() (resume func()) {
-	if !o.edition2() || o.branch() != &o.main {
+	if o.hasOldRules() || o.branch() != &o.main {
 		return func() {}
 	}
 	return o.h.PauseHandlers()
@@ -153,7 +153,7 @@ func (b *branch) worksSince(function *branch, sagaBorn moment) bool {
 }
 
 // nameLateSuccesses names the calls that have outlasted a cancellation, and stay in force while the steps before them are
-// undone. A function of [Saga.Add] counts as the undo of the calls before it.
+// undone. A function of [Saga.OnFailure] counts as the undo of the calls before it.
 func (s *Saga) nameLateSuccesses(o *Orchestration) {
 	o.lateSuccesses = slices.DeleteFunc(o.lateSuccesses, func(f *future) bool {
 		own := f.born > s.born && f.by.worksSince(o.branch(), s.born)

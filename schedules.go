@@ -57,10 +57,6 @@ func IfRunning(o schedule.Overlap) ScheduleOption { return func(s *schedule.Spec
 // [schedule.RunLatest].
 func IfMissed(m schedule.Missed) ScheduleOption { return func(s *schedule.Spec) { s.Missed = m } }
 
-// KeepLastResult lets retention spare the run whose output client.LastResult returns. Orchestrators of edition 2 do
-// not need it; see [schedule.Spec].KeepLastResult.
-func KeepLastResult() ScheduleOption { return func(s *schedule.Spec) { s.KeepLastResult = true } }
-
 // InputTemplate makes the input of each run from its scheduled time; see [schedule.Target.InputAt]. It
 // replaces the whole input, so pass the zero value for that:
 //

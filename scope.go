@@ -21,8 +21,7 @@ import (
 //	})
 //
 // Nothing outlives the scope. If fn fails, Scope cancels its work and waits for it. If fn succeeds, calls that have
-// begun and the work of accepted messages may first finish, within [FinishLimit]. Before edition 2, Scope cancels the
-// work in both cases, and does not wait.
+// begun and the work of accepted messages may first finish, within [FinishLimit].
 //
 // Scope returns the error of fn. If the scope of o is canceled already, Scope does not run
 // fn and returns the *[CanceledError].
@@ -54,7 +53,7 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 		if overdue > 0 {
 			inner.scope.expired = new(timer.FireAt.Add(-overdue))
 		}
-		if !o.edition2() { // these histories cancel the timer before the work
+		if o.hasOldRules() { // these histories cancel the timer before the work
 			defer stop()
 		}
 		return fn(inner)

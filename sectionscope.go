@@ -53,7 +53,7 @@ func (s *Section) cancelAfterGrace(err *CanceledError) {
 // scopeOfCall returns the scope for a call of a locked entity: the innermost one that the running code has entered in
 // the section.
 //
-// Before edition 2, the call belongs to the scope around the section. It moves to shield, if the code is in one, when that
+// Under the old rules, the call belongs to the scope around the section. It moves to shield, if the code is in one, when that
 // scope is canceled.
 func (s *Section) scopeOfCall() (o *Orchestration, shield *scope) {
 	inner := s.o.branch().scope

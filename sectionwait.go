@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// A critical section forbids some steps to all coroutines. Code cannot choose when its cleanup runs. So from edition 2 on,
+// A critical section forbids some steps to all coroutines. Code cannot choose when its cleanup runs. So
 // such a step waits for the section of another coroutine if either of the two is shielded, as undos are.
 
 // waitsForSection reports whether the running code waits for the present section, instead of being refused.
 func (o *Orchestration) waitsForSection() bool {
 	s := o.section
-	if s == nil || !o.edition2() || s.scope != nil && o.branch().scope.isIn(s.scope) {
+	if s == nil || o.hasOldRules() || s.scope != nil && o.branch().scope.isIn(s.scope) {
 		return false
 	}
 	return o.shielded() || s.o.shielded()

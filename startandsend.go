@@ -14,7 +14,6 @@ import (
 //
 // The input and the other options count only for a new run. An instance that has completed drops the event, unless
 // [ReplaceCompleted] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
-// In a cluster below format level 6, the orchestration waits for the upgrade.
 //
 // The history shows the step as a sent event. With [InQueue], it asks for a place before it knows whether a run is
 // open. For that moment, it counts toward the limits of the queue.
@@ -56,8 +55,7 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 // The old result, history and untaken events are deleted. Other starts refuse this option.
 //
 // A failed, canceled or terminated instance is never replaced. A failed run lists the event as untaken, and its
-// rewind delivers it. The others drop it, and "reprise failed-signals --events" has its data. If neither side has
-// edition 2, they only list it as untaken.
+// rewind delivers it. The others drop it, and "reprise failed-signals --events" has its data.
 func ReplaceCompleted() ChildOption {
 	return childOption(func(s *childOptions) { s.replacesCompleted = true })
 }

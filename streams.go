@@ -49,8 +49,8 @@ func (s Stream[T]) KeepAtHeartbeats() Stream[T] {
 // Write adds an item from an activity. Readers get it while the attempt runs. It becomes final when the attempt's
 // success is recorded; otherwise it is retracted. The items of a [Local] activity appear when it has succeeded.
 //
-// Write does not wait until the item is stored, unless too many items are on their way, or the registry has
-// [Recommended] and the attempt has called [AttemptInfo.Token]. It is safe for concurrent use. If it returns an error,
+// Write does not wait until the item is stored, unless too many items are on their way, or the attempt has
+// called [AttemptInfo.Token]. It is safe for concurrent use. If it returns an error,
 // the item may be missing, and the function should return that error: the attempt is not needed any more, ctx is not
 // the context of an activity, the stream is full ([ErrStreamFull]), or the item is invalid (*[PayloadError]).
 func (s Stream[T]) Write(ctx context.Context, item T) error {
@@ -75,8 +75,7 @@ func (s Stream[T]) Write(ctx context.Context, item T) error {
 }
 
 // FlushStreams waits until the items that the attempt has written so far are stored. They stay open. [AttemptInfo.Token]
-// does the same. Without [Recommended], call it if you write between that and handing the token out, because a
-// completion by token drops the items that are on their way. The errors are those of [Stream.Write].
+// does the same. The errors are those of [Stream.Write].
 func FlushStreams(ctx context.Context) error {
 	p, ok := ctx.Value(pulseKey{}).(Pulse)
 	if !ok {
@@ -102,8 +101,8 @@ func finalIfFull(err error) error {
 // Publish adds an item from an orchestrator, exactly once. Readers get it as soon as the orchestrator waits, and it
 // is final. The error says that the stream's name or the item is invalid (*[PayloadError]); then nothing is added.
 //
-// After a rewind, code gets old results and messages again. In edition 2, it does not add again what it has published
-// for them. What it publishes after a new result or message is always added. Earlier editions add everything again.
+// After a rewind, code gets old results and messages again. It does not add again what it has published
+// for them. What it publishes after a new result or message is always added.
 func (s Stream[T]) Publish(o *Orchestration, item T) error {
 	payload, err := s.encode(o.codec, item)
 	if err != nil {

@@ -51,11 +51,11 @@ func tagEvent(from Sender, sent *history.EventSent) error {
 		return nil
 	}
 	tags := o.inherit(nil)
-	if err := history.ValidateMessageTags(tags); err != nil { // at any level, because that differs on replay
+	if err := history.ValidateMessageTags(tags); err != nil {
 		if o.h.Corrected(patches.RefusesLargeTags) {
 			return err
 		}
-	} else if o.h.FormatLevel() >= history.EffectsLevel {
+	} else {
 		sent.Tags = tags
 	}
 	return nil

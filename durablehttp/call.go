@@ -18,12 +18,13 @@ import (
 var (
 	send    = reprise.NewActivity[exchange, Response]("reprise.http")
 	calling = reprise.NewOrchestrator[Request, Response]("reprise.http.call")
-	// limited has a name of its own, because a node of release 0.3 would run a call without its limit.
 	limited = reprise.NewOrchestrator[Request, Response](history.LimitedHTTPCall)
 )
 
 // exchange is the input of the activity that sends one request.
 type exchange struct {
+	_ struct{} `reprise:"ignore=*"` // like Request
+
 	Method      string
 	URL         string
 	Header      http.Header
@@ -49,9 +50,8 @@ type exchange struct {
 // error.
 //
 // An error also is [reprise.ErrOutcomeUnknown] if the server may have acted in any attempt, so a saga undoes the
-// call. After an attempt without an answer, a last status from 400 on is such an error, unless it is expected. Before
-// edition 2, only 409, 429 and 5xx are. None of this applies to
-// GET, HEAD, OPTIONS and TRACE, which only read.
+// call. After an attempt without an answer, a last status from 400 on is such an error, unless it is expected. None of
+// this applies to GET, HEAD, OPTIONS and TRACE, which only read.
 //
 // The server may have acted in these cases, and the status of the run then names the call as a step to check:
 //

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -58,10 +59,10 @@ func declines(resp Response, url string) bool {
 
 // hidesEarlierAttempt reports whether the last response looks like a refusal, but says nothing of an attempt that got
 // no answer. Servers answer 409 while they work on a request with the same key. Any other refusal may be about the token or
-// the repetition, too, but programs of earlier editions rely on getting it as a response.
+// the repetition, too, but a run with the old rules gets it as a response.
 func (c *call) hidesEarlierAttempt(resp Response) bool {
 	vague := resp.Status >= 500 || resp.Status == http.StatusConflict || resp.Status == http.StatusTooManyRequests ||
-		resp.Status >= 400 && c.o.Edition() >= 2
+		resp.Status >= 400 && !door.HasOldRules(c.o)
 	return vague && c.unanswered && !slices.Contains(c.request.ExpectStatus, resp.Status) && c.whole.Corrected(patches.KnowsHTTPOutcome)
 }
 

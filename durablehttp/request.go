@@ -31,6 +31,9 @@ const (
 
 // Request is an HTTP request of an orchestrator. It is kept in the history.
 type Request struct {
+	// Code in other languages writes requests as JSON, and may add fields that only its SDK knows.
+	_ struct{} `reprise:"ignore=*"`
+
 	Method string // "" means GET
 	URL    string // absolute, http or https, without user and password
 	// Header must not have credentials, because it is kept in the history. Authorization,

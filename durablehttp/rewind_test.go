@@ -14,7 +14,7 @@ import (
 // A rewind is refused if a step follows a read of the clock. Only a retry has the time that is left in its input.
 func TestOnlyARetryCountsAsAReadOfTheClock(t *testing.T) {
 	s := serve(t, status(202, "", "Location", "/op"), status(200, ""), status(503, ""), status(200, ""))
-	r := &run{t: t, registry: reprise.NewRegistry(reprise.Recommended()), now: began, level: history.EffectsLevel}
+	r := &run{t: t, registry: reprise.NewRegistry(), now: began, level: history.EffectsLevel}
 	r.play(allowed(s), func(o *reprise.Orchestration) error {
 		_, polled := Call(o, Request{Method: "POST", URL: s.URL})
 		_, retried := Call(o, Request{Method: "POST", URL: s.URL})

@@ -3,7 +3,7 @@
 // "reprise payload-key create payload.key" makes a key file. Give the codec to all nodes and clients:
 //
 //	codec, err := encryption.FromFile("payload.key", encryption.WithErrors())
-//	registry := reprise.NewRegistry(reprise.Edition(2), reprise.WithCodec(codec))
+//	registry := reprise.NewRegistry(reprise.WithCodec(codec))
 //	c, err := client.Dial(addresses, client.WithCodec(codec))
 //
 // A key file has one key a line, 32 bytes in base64. One key encrypts, and all decrypt:

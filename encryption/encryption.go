@@ -26,7 +26,7 @@ type options struct {
 //
 // Text that the cluster writes itself says "encrypted" in place of the message, even for a reader with the key. That
 // applies to its log, "reprise why", "reprise now", timelines, the plan of a rewind or a fork, lists of attempts,
-// waiting and failed signals, the runs of schedules, and the outcome that TellEnd sends. It also applies to the error
+// waiting and failed signals, the runs of schedules, and the outcome that TellEndTo sends. It also applies to the error
 // that a parent gets for a canceled child, but the cause that this error wraps has its text. A run that is parked for
 // a panic shows only the source line, until it fails.
 func WithErrors() Option { return func(o *options) { o.errors = true } }

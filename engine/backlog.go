@@ -51,7 +51,7 @@ func (all *arrivals) heaviest() []*queue {
 func (x *Execution) backlog() (names []history.Untaken) {
 	events, updates := &x.events, &x.updates.arrivals
 	total := events.weight() + updates.weight()
-	if total <= history.MaxUntaken*messageWeight || x.level < history.EditionLevel {
+	if total <= history.MaxUntaken*messageWeight {
 		return nil
 	}
 	for _, all := range []*arrivals{events, updates} {

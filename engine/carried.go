@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// carry gives an episode that continues as new the messages that the code has not seen. From edition 2 on, events and
-// updates keep their common order, and their times.
+// carry gives an episode that continues as new the messages that the code has not seen. Events and updates keep their
+// common order and their times, except under the old rules.
 func (x *Execution) carry(episode *history.Episode, arrived []history.Event) {
 	episode.Cancel = x.unseenCancelRequest(arrived)
-	if x.edition < 2 {
+	if x.hasOldRules() {
 		episode.Carried, episode.CarriedUpdates = x.carriedEvents(arrived), x.carriedUpdates()
 		return
 	}
@@ -29,7 +29,7 @@ func (x *Execution) carry(episode *history.Episode, arrived []history.Event) {
 // eventsStayFrom returns the index from which the events of a last episode are not recorded. An update that the code
 // has not reached stays in the inbox. If the next execution or run gets it, the events behind it must stay there, too.
 func (x *Execution) eventsStayFrom(arrived []history.Event) int {
-	if x.edition < 2 || !x.ended {
+	if x.hasOldRules() || !x.ended {
 		return len(arrived)
 	}
 	episode := history.Episode{Decided: x.decided}

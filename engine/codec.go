@@ -39,8 +39,6 @@ func (x *Execution) beginCodecLog() {
 				notes = append(notes, e.Body.(*history.PatchApplied).Patch)
 			}
 		}
-	} else if x.level < history.EffectsLevel {
-		mode = codecs.Unnoted
 	}
 	x.codec.Begin(mode, notes)
 }

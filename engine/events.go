@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -36,16 +35,12 @@ func (h *Handle) SendEvent(event *history.EventSent) {
 	}
 }
 
-// StartAndSend is [Handle.SendEvent] with a start for the case that the receiver has no open run. Below
-// [history.EffectsLevel], the episode is not recorded.
+// StartAndSend is [Handle.SendEvent] with a start for the case that the receiver has no open run.
 func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, event *history.EventSent) {
 	if h.checkUse("send an event"); h.x.unwinding {
 		return
 	}
-	if !h.PatchedFrom(1, patches.StartsAndSends) && h.x.level == 0 { // a leader of release 0.4 tells no level, and would ignore the start
-		h.x.fail(errors.New("StartAndSend needs a newer format level: upgrade all nodes of the cluster"))
-		h.x.blockForever()
-	}
+	h.Patched(patches.StartsAndSends) // stored histories have this marker
 	child.Detached = true
 	h.x.prepare(child)
 	event.Instance = child.Instance
@@ -86,7 +81,7 @@ func (x *Execution) noteTraced(p *Promise) {
 
 // unreadEvents returns [history.Episode].Unread, OldestUnread and Left.
 func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents) {
-	if x.ended || x.level < history.EffectsLevel {
+	if x.ended {
 		return 0, nil, nil
 	}
 	listed := min(len(x.events.unread), history.MaxUntaken)

@@ -58,8 +58,8 @@ type Execution struct {
 	onPanic func(*history.Failure) *history.Failure
 	// onRetry is that of [Handle.OnRetry], or nil.
 	onRetry func(history.InstanceID, *history.RetryPolicy, int, error)
-	// panics says whether a panic parks the execution.
-	panics panicPolicy
+	// letFail is that of [Execution.LetFail].
+	letFail bool
 	// leavesStuck is true in [Handle.WaitUnlessStuck]: a deadlock ends that wait.
 	leavesStuck bool
 	// foreign has the uses of the handle on foreign goroutines.
@@ -141,7 +141,7 @@ type Execution struct {
 	inHandler bool
 	// patches has the answers that the code got from [Handle.Patched].
 	patches map[string]bool
-	// edition is the recorded one; 0: the history has none.
+	// edition is the version of the rules that the history records; 0: it has the old rules.
 	edition int
 	// level is the format level of the cluster.
 	level int
@@ -282,7 +282,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
 	x.decided, x.jitter, x.kept.repeats, x.growth.bytes = nil, nil, nil, 0
-	wasGuarded, oldPosition := x.notes.guardsRewinds, x.position
+	first, oldPosition := x.historyEvents == 0, x.position
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
 	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0
@@ -291,7 +291,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	episode := x.episodeSoFar()
 	episode.Unrecorded = x.unrecorded(arrived)
-	episode.Guarded = x.notes.guardsRewinds && !wasGuarded && !x.notes.acted && x.level >= history.EffectsLevel
+	episode.Guarded = first && !x.notes.acted
 	x.published, x.publishedBytes = nil, 0
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)
@@ -302,7 +302,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		x.carry(&episode, arrived)
-	} else if end != nil && x.level >= history.EffectsLevel {
+	} else if end != nil {
 		left := x.unseenEvents(arrived)
 		episode.Buffered, episode.Untaken = len(left), untaken(left)
 	}
@@ -319,7 +319,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
-		ToCheck: x.toCheck.forEpisode(x.level, true), InForce: x.inForce.forEpisode(x.level, false), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
+		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
 	}
 }
 

@@ -27,7 +27,7 @@ func (h *Handle) AwaitStep(step history.AwaitedStep, until time.Time, ended func
 			return false
 		}
 		timer.FireAt = recorded.FireAt
-	case x.level < history.EffectsLevel || !until.After(x.now):
+	case !until.After(x.now):
 		return false
 	}
 	h.start(timer, &Promise{kind: timerPromise, settled: func(p *Promise) { ended(p.notBegun) }})

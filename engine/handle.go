@@ -275,7 +275,7 @@ func (h *Handle) runSettled() bool {
 	p := x.settled[0]
 	x.settled[0], x.settled = nil, x.settled[1:]
 	x.work++
-	if p.kind == eventPromise && x.edition < 2 { // later editions do that in Take
+	if p.kind == eventPromise && x.hasOldRules() { // otherwise Take does that
 		x.noteTraced(p)
 	}
 	if p.queue != nil {

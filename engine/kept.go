@@ -40,7 +40,6 @@ type keptDecisions struct {
 	// repeats are those of this episode.
 	repeats []history.Repeat
 	times   clockTimes
-	undated bool // see [Handle.IgnoreTimestamps]
 	// keyShift is by how much the key of a local activity is below its ID; see [Execution.shiftKeys].
 	keyShift int32
 	// hasItems is set if items of streams are among them. again is set while the code has got nothing new; see streams.go.
@@ -135,7 +134,7 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 	if same == nil && inputs != nil {
 		same, unreadable = group.find(inputs, input, id, fits)
 	}
-	if same == nil && unreadable == nil && x.kept.undated {
+	if same == nil && unreadable == nil {
 		if same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits); same != nil {
 			same.otherTime = true
 		}

@@ -44,9 +44,9 @@ func (x *Execution) nameLocal(task *LocalTask) {
 	}
 }
 
-// shiftKeys is called for a decision. A lost episode may have run below [history.EffectsLevel], or on a worker of
-// release 0.4, without the pauses and notes that its repetition records. Its local activities must get the same keys
-// again, so keys do not count these. The count begins again at each activity, whose key is its ID.
+// shiftKeys is called for a decision. The keys of local activities do not count pauses, notes and the record of the
+// rules: an older release may have run the same episode without them, and lost it. Stored runs have handed out these keys,
+// so the count must not change. It begins again at each activity, whose key is its ID.
 func (x *Execution) shiftKeys(decided history.Body) {
 	switch b := decided.(type) {
 	case *history.TaskScheduled:

@@ -30,7 +30,7 @@ func (x *Execution) noteSameReply(u *Update, result history.Payload) {
 // mayBeEarly reports whether the code has replied to an update before a rewind, and has no handler for it now. A rewind
 // delivers its messages all at once, so such an update must wait. It is checked when the code takes it.
 func (x *Execution) mayBeEarly(u *history.UpdateRequested) bool {
-	if x.edition < 2 || len(x.kept.groups) == 0 || x.keptReply(u) == nil {
+	if x.hasOldRules() || len(x.kept.groups) == 0 || x.keptReply(u) == nil {
 		return false
 	}
 	q := x.updates.arrivals.queues[u.Name]

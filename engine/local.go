@@ -112,7 +112,7 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 		return !h.x.nextBeginsLocal(task.Name)
 	}
 	h.checkNewStep(task.First)
-	task.NoteRepeat = func() { task.Repeated = h.x.level >= history.EditionLevel }
+	task.NoteRepeat = func() { task.Repeated = true }
 	kept := h.keptLocal(task, run)
 	if !kept && (h.x.stopsAtGate(task) || !h.tryLocal(*task, run)) {
 		return false
@@ -130,7 +130,7 @@ func (x *Execution) nextBeginsLocal(activity string) bool {
 // not return.
 func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	x := h.x
-	task.Uncommitted = !task.Announced && x.level >= history.EffectsLevel
+	task.Uncommitted = !task.Announced
 	if task.Uncommitted && (task.commitsFirst || max(x.pause.noteBytes, x.publishedBytes) > maxNoteBytes) {
 		return false
 	}

@@ -60,7 +60,7 @@ func (h *Handle) deliverTo(p *Promise) bool {
 // look pauses to get the events of a name from the inbox. It returns false if there is no need.
 func (h *Handle) look(name string) bool {
 	x, patch := h.x, history.LooksFor(name)
-	if x.replay.active && !x.nextIsPatch(patch) || !x.replay.active && (x.level < history.EffectsLevel || x.pause.fetched[patch]) {
+	if x.replay.active && !x.nextIsPatch(patch) || !x.replay.active && x.pause.fetched[patch] {
 		return false
 	}
 	if !x.onOwnGoroutine() {

@@ -40,7 +40,6 @@ type notes struct {
 	// unnotedRead is the [history.Note].ClockRead that no decision has got yet. unnotedFailure makes the next one Guarded.
 	unnotedRead    int64
 	unnotedFailure bool
-	guardsRewinds  bool             // without it, neither is noted
 	acted          bool             // a step or a message was decided
 	inSaga         bool             // a saga has begun a step
 	queueAge       history.QueueAge // of the child that is being started
@@ -57,17 +56,13 @@ type notes struct {
 // maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
 const maxMissingBytes = 2 << 20
 
-// GuardRewinds makes the history say where the code has read the clock, and sets [history.Note].Guarded. A rewind is
-// then refused if a later time, another result, or a step that runs again might double an effect.
-func (h *Handle) GuardRewinds() { h.x.notes.guardsRewinds = true }
-
 // ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
 func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
 		h.x.kept.times.add(h.x.now)
 	}
-	if h.x.notes.guardsRewinds && !h.x.readOnly {
+	if !h.x.readOnly {
 		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
@@ -141,10 +136,10 @@ func (x *Execution) with(p purpose, fn func()) {
 
 // annotate gives a decision its note. If the history does not get that or does not have it, the execution remembers it.
 func (x *Execution) annotate(e *history.Event) {
-	writes := !x.replay.active && x.level >= history.EffectsLevel
+	writes := !x.replay.active
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds, GaveUp: x.gaveUpAt()}.Extra()
+			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
 	}
@@ -170,9 +165,9 @@ func (x *Execution) annotate(e *history.Event) {
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
 	task, _ := e.Body.(*history.TaskScheduled)
 	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
-	unlisted := task != nil && x.current.unlisted == task && !x.replay.active && x.level >= history.EditionLevel
+	unlisted := task != nil && x.current.unlisted == task && writes
 	x.current.unlisted = nil
-	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted)
+	clockRead, guarded := x.notes.unnotedRead, x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
@@ -199,7 +194,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if p.undoes == nil {
 		room /= 2
 	}
-	if extra := note.Extra(); writes || note.With != nil { // the leader waits for the level
+	if extra := note.Extra(); writes || note.With != nil {
 		e.Extra = extra
 	} else if x.notes.missingBytes+len(extra) <= room {
 		if x.notes.missing == nil {

@@ -18,12 +18,12 @@ func (p *Promise) Position() int { return p.got.position() }
 // ArrivedAt returns when that event or update has arrived, perhaps in an earlier execution.
 func (p *Promise) ArrivedAt() time.Time { return p.got.arrivedAt() }
 
-// CreateTimerAfter is [Handle.CreateNamedTimer] with a duration. If that is negative, the timer fires at once. From
-// edition 2 on, the history then says by how much it was overdue, because a later release may change the duration.
+// CreateTimerAfter is [Handle.CreateNamedTimer] with a duration. If that is negative, the timer fires at once. The
+// history then says by how much it was overdue, because a later release may change the duration.
 func (h *Handle) CreateTimerAfter(name string, d time.Duration, settled func(*Promise)) (p *Promise, overdue time.Duration) {
 	h.checkUse("start something")
 	x := h.x
-	if d < 0 && x.edition >= 2 {
+	if d < 0 && !x.hasOldRules() {
 		overdue = d.Abs()
 	}
 	x.notes.overdue = overdue

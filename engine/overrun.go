@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
-// From edition 2 on, the leader cancels a run that has exceeded a limit of events or streams, so that it can clean up.
+// The leader cancels a run that has exceeded a limit of events or streams, so that it can clean up.
 // It drops what does not fit. So the run must fail, even if its code never notices the cancellation.
 
 // overrun is what an execution knows of that.

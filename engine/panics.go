@@ -9,13 +9,13 @@ import (
 )
 
 // A panic runs deferred functions before anybody can recover it. These may wait, which would record the episode, or
-// run a local activity. So an execution that parks on a panic looks at the stack before both.
+// run a local activity. So an execution looks at the stack before both.
 //
 // Replay never stops for a panic. If the history has an undo because of one, the run has begun to fail, and goes on
 // with that. Otherwise the panic may be new, and stops the first episode beyond the history. A cleanup that the history
 // has begun may finish first.
 
-// ParkedPanic is the error of an episode in which the code has panicked after [Handle.ParkOnPanic].
+// ParkedPanic is the error of an episode in which the code has panicked. Such an episode decides nothing.
 type ParkedPanic struct {
 	// Failure has no message if the panic was stopped in a deferred function, where Go does not tell its value.
 	Failure *history.Failure
@@ -36,12 +36,6 @@ func (p *ParkedPanic) Error() string {
 	return text + ": " + history.BriefReason(p.Failure.Message)
 }
 
-// panicPolicy says what panics do to an execution.
-type panicPolicy struct {
-	parks   bool // see [Handle.ParkOnPanic]
-	letFail bool // see [Execution.LetFail]
-}
-
 // runningPanic is what is known of the panic that runs the deferred functions of a coroutine.
 type runningPanic struct {
 	found *ParkedPanic
@@ -57,11 +51,8 @@ type runningPanic struct {
 // a new panic, too, so it does not allow that.
 func (p *runningPanic) endCleanup() { p.goesOn = p.goesOn && p.undoes }
 
-// ParkOnPanic makes a panic end its episode with a *[ParkedPanic], so that it decides nothing.
-func (h *Handle) ParkOnPanic() { h.x.panics.parks = true }
-
-// LetFail says whether later episodes ignore [Handle.ParkOnPanic].
-func (x *Execution) LetFail(let bool) { x.panics.letFail = let }
+// LetFail says whether later episodes let a panic fail the execution, instead of parking it.
+func (x *Execution) LetFail(let bool) { x.letFail = let }
 
 // UnrecordedPanic returns a panic that began during the replay and will park the execution, or nil.
 func (x *Execution) UnrecordedPanic() *ParkedPanic {
@@ -102,7 +93,7 @@ func (x *Execution) parksPanic(v any) bool {
 
 // notePanic reports whether the running coroutine has a panic that may park.
 func (x *Execution) notePanic(v any) bool {
-	if !x.panics.parks || x.unwinding || x.readOnly || !x.onOwnGoroutine() {
+	if x.unwinding || x.readOnly || !x.onOwnGoroutine() {
 		return false
 	}
 	p := &x.current.panic
@@ -122,7 +113,7 @@ func (x *Execution) notePanic(v any) bool {
 // stopForPanic is the second half of [Execution.parksPanic].
 func (x *Execution) stopForPanic() bool {
 	p := x.current.panic
-	if p.goesOn || x.replay.active || x.panics.letFail {
+	if p.goesOn || x.replay.active || x.letFail {
 		return false
 	}
 	x.fail(p.found)
@@ -132,7 +123,7 @@ func (x *Execution) stopForPanic() bool {
 // parksFailure is [Execution.parksPanic] for what counts as a panic without being one.
 func (x *Execution) parksFailure(f *history.Failure) bool {
 	x.current.panic = runningPanic{found: &ParkedPanic{Failure: f, hasValue: true}}
-	return x.panics.parks && x.stopForPanic()
+	return x.stopForPanic()
 }
 
 // notePanicDecides is called for each decision of the code. On replay, the history has that decision.
@@ -168,7 +159,7 @@ func (x *Execution) parkHandler(v any, u *Update) {
 	if x.parksPanic(v) {
 		x.blockForever()
 	}
-	if r := x.replay; x.panics.parks && r.cursor < len(r.recorded) {
+	if r := x.replay; r.cursor < len(r.recorded) {
 		if reply, ok := r.recorded[r.cursor].Body.(*history.UpdateCompleted); ok && reply.Request == u.Request && reply.Failure == nil {
 			x.fail(&history.NondeterminismError{
 				EventIndex: r.recordedAt + r.cursor, Recorded: history.Describe(r.recorded[r.cursor]),
@@ -179,13 +170,10 @@ func (x *Execution) parkHandler(v any, u *Update) {
 	}
 }
 
-// Panicked is called after a panic in the undo of a step. It does not return if panics park and the history goes on
+// Panicked is called after a panic in the undo of a step. It does not return if the history goes on
 // with that undo: the next one would take those decisions for its own.
 func (u Undoing) Panicked(what string) {
 	x, r := u.x, u.x.replay
-	if !x.panics.parks {
-		return
-	}
 	for i := r.cursor; i < len(r.recorded); i++ {
 		if note, err := r.recorded[i].Note(); err == nil && note.Undo != nil && note.Undo.Since == u.since && note.Undo.Step == what {
 			x.fail(&history.NondeterminismError{
@@ -197,10 +185,10 @@ func (u Undoing) Panicked(what string) {
 	}
 }
 
-// checkUndoCause does not return if panics park, and a panic repeats an undo that had an error as its cause. The panic
+// checkUndoCause does not return if a panic repeats an undo that had an error as its cause. The panic
 // is new then. It would replace that error, which the code may have handled.
 func (x *Execution) checkUndoCause(undo *history.UndoNote, recorded history.Event) {
-	if !x.panics.parks || undo == nil || !undo.AfterPanic {
+	if undo == nil || !undo.AfterPanic {
 		return
 	}
 	if note, err := recorded.Note(); err == nil && note.Undo != nil && !note.Undo.AfterPanic {

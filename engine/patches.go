@@ -9,10 +9,10 @@ import (
 // for a patch every time. If the code asks for the first time beyond the recorded history,
 // the answer is true and is recorded as a decision. During replay, the answer is true only
 // if the history has that decision here.
-func (h *Handle) Patched(patch string) bool { return h.PatchedFrom(0, patch) }
+func (h *Handle) Patched(patch string) bool { return h.patchedFrom(0, patch) }
 
-// PatchedFrom is [Handle.Patched] for code that needs a format level. Below it, a new answer is false.
-func (h *Handle) PatchedFrom(level int, patch string) bool {
+// patchedFrom is [Handle.Patched] for code that needs a format level. Below it, a new answer is false.
+func (h *Handle) patchedFrom(level int, patch string) bool {
 	h.checkUse("ask for a patch")
 	x := h.x
 	if told, ok := x.patches[patch]; ok || x.unwinding {
@@ -29,18 +29,14 @@ func (h *Handle) PatchedFrom(level int, patch string) bool {
 	return told
 }
 
-// Corrected is [Handle.Patched] for a correction of Reprise itself. It records nothing if the edition has that.
+// Corrected is [Handle.Patched] for a correction of Reprise itself. It records nothing if the rules of the execution have that.
 func (h *Handle) Corrected(patch string) bool {
 	row := patches.Table[patch]
-	return row.Edition > 0 && h.x.edition >= row.Edition || h.PatchedFrom(row.Level, patch)
+	return row.Edition > 0 && h.x.edition >= row.Edition || h.patchedFrom(row.Level, patch)
 }
 
 // SetFormatLevel says which forms later episodes may decide.
 func (x *Execution) SetFormatLevel(level int) { x.level = level }
-
-// FormatLevel returns what [Execution.SetFormatLevel] has set. It differs on replay, so use it only for the parts
-// of a decision that replay does not compare.
-func (h *Handle) FormatLevel() int { return h.x.level }
 
 // DeprecatePatch skips the decision that [Handle.Patched] recorded here, if there is one.
 func (h *Handle) DeprecatePatch(patch string) {

@@ -16,7 +16,7 @@ func (h *Handle) CheckRates(activity string, use *history.LimiterUse, problem er
 	if x.replay.active {
 		return h.recordedRefusal(use, problem)
 	}
-	if problem == nil || x.level < history.EffectsLevel || x.unwinding {
+	if problem == nil || x.unwinding {
 		return problem
 	}
 	if use.Rates.Validate() == nil && x.hasKeptResult(activity) {

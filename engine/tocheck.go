@@ -55,14 +55,6 @@ func (l *stepList) some(newest bool) []history.StepToCheck {
 	return l.cached
 }
 
-// forEpisode returns some steps if the cluster can store them.
-func (l *stepList) forEpisode(level int, newest bool) []history.StepToCheck {
-	if level < history.EditionLevel {
-		return nil
-	}
-	return l.some(newest)
-}
-
 // KeepInForce notes a step that a saga would undo. If the execution is ended without its code before release is
 // called, a person must check the step. step is nil if it has no decisions.
 func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {

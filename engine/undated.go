@@ -14,9 +14,6 @@ import (
 // Code that runs again after a rewind reads a later time. If it puts that into the input of a step that has acted, the
 // step must not act again. So two inputs are also the same if they differ only where both have a time of the clock.
 
-// IgnoreTimestamps switches that on.
-func (h *Handle) IgnoreTimestamps() { h.x.kept.undated = true }
-
 // clockTimes are the times of the episodes that rewinds have removed, and those that the code has read since. Each
 // is there as a Unix time in all timeUnits. It is nil before the first rewind.
 type clockTimes map[int64]bool

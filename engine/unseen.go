@@ -8,9 +8,6 @@ import (
 
 // unseenIn returns [history.Episode].Unseen. The events of the episode have positions above since.
 func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, since int) history.Unseen {
-	if x.level < history.EditionLevel {
-		return nil
-	}
 	set := episode.Unseen
 	var behindEnd []arrival
 	if episode.Completion() != nil {
@@ -34,7 +31,7 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 
 // unseenUpdates returns the updates that the server refuses if it ends the run before the next episode.
 func (x *Execution) unseenUpdates() (set history.Unseen) {
-	if x.edition < 2 || x.ended {
+	if x.hasOldRules() || x.ended {
 		return nil
 	}
 	of := &x.updates.arrivals
@@ -47,7 +44,7 @@ func (x *Execution) unseenUpdates() (set history.Unseen) {
 // startBytes returns the size of the start with which an event or an update can move on to the next run. A replay has
 // it only if the code has not seen the message in the episode of its arrival.
 func (x *Execution) startBytes(e history.Event) int {
-	if !e.HasNote() || x.edition < 2 && e.Body.Kind() == history.KindEventRaised {
+	if !e.HasNote() || x.hasOldRules() && e.Body.Kind() == history.KindEventRaised {
 		return 0
 	}
 	return len(e.Extra)
@@ -64,7 +61,7 @@ func startBytesOf(lists ...[]arrival) (sum int) {
 
 // countRecordedStarts adds the starts that an episode leaves in the history to the size of that.
 func (x *Execution) countRecordedStarts(since int) {
-	if x.edition >= 2 {
+	if !x.hasOldRules() {
 		x.historyBytes += startBytesOf(x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since))
 	}
 }

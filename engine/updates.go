@@ -119,14 +119,14 @@ func (h *Handle) HandleUpdates(name string, handle func(*Update)) {
 }
 
 // HandleUpdatesUntil is [Handle.HandleUpdates] for the updates that have arrived by a deadline, unless that is zero. Later
-// ones wait as if there were no handler. A deadline needs edition 2.
+// ones wait as if there were no handler. The old rules have no deadline.
 func (h *Handle) HandleUpdatesUntil(name string, deadline time.Time, handle func(*Update)) {
 	if h.checkUse("handle updates"); h.x.unwinding {
 		return
 	}
 	q := h.x.updateQueue(name)
 	h.x.updates.setClosed(name, false)
-	if q.handle, q.deadline = handle, deadline; h.x.edition >= 2 {
+	if q.handle, q.deadline = handle, deadline; !h.x.hasOldRules() {
 		h.x.handleBacklog()
 		return
 	}
@@ -170,10 +170,10 @@ func (h *Handle) reply(u *Update, result history.Payload, failure *history.Failu
 	}
 }
 
-// replyTo returns the reply to an update, which must be the next decision. From edition 2 on, it is a refusal unless
+// replyTo returns the reply to an update, which must be the next decision. It is a refusal unless
 // the code has taken the update; see [history.Note].Refuses.
 func (x *Execution) replyTo(u *Update, result history.Payload, failure *history.Failure) *history.UpdateCompleted {
-	u.replied, x.notes.refuses = true, x.edition >= 2 && !u.taken
+	u.replied, x.notes.refuses = true, !x.hasOldRules() && !u.taken
 	return &history.UpdateCompleted{Request: u.Request, Sent: u.Sent, Name: u.Name, Result: result, Failure: failure}
 }
 
@@ -247,7 +247,7 @@ func (x *Execution) refuse(failure *history.Failure) {
 func (x *Execution) handlerPromise(q *queue) *Promise {
 	return &Promise{kind: updatePromise, queue: q, handler: true, settled: func(p *Promise) {
 		u := p.Update()
-		if x.edition >= 2 && !(&Handle{x}).checkAgain(u) {
+		if !x.hasOldRules() && !(&Handle{x}).checkAgain(u) {
 			return
 		}
 		x.updates.open = append(x.updates.open, u)
@@ -268,9 +268,9 @@ func (x *Execution) handlerPromise(q *queue) *Promise {
 	}}
 }
 
-// forHandler reports whether the promise runs a handler. Before edition 2, each one counts whose update has a handler.
+// forHandler reports whether the promise runs a handler. Under the old rules, each one counts whose update has a handler.
 func (p *Promise) forHandler(x *Execution) bool {
-	return p.handler || x.edition < 2 && p.queue != nil && p.queue.handle != nil
+	return p.handler || x.hasOldRules() && p.queue != nil && p.queue.handle != nil
 }
 
 // keepUnhandled takes back the updates whose handlers have not run yet.

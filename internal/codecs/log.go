@@ -41,7 +41,6 @@ const (
 	Idle      Mode = iota // no episode runs, but a query may
 	Replaying             // a recorded episode
 	Recording             // a new episode
-	Unnoted               // a new episode, which must have no notes
 	Checking              // the check of an update, which replay does not repeat
 )
 
@@ -49,10 +48,7 @@ const (
 func (l *Log) Begin(mode Mode, notes []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.outage = nil
-	if l.mode = mode; mode == Unnoted && l.strict.Load() {
-		l.mode = Recording
-	}
+	l.mode, l.outage = mode, nil
 	for _, note := range notes {
 		l.take(note)
 	}

@@ -11,7 +11,7 @@ type CompoundCall interface {
 	TakeOver(future any) (repeated bool)
 	// OnlyReads is reprise.NoEffect for any future.
 	OnlyReads(future any)
-	// MayHaveActed returns err without reprise.ErrNotBegun. From edition 2 on, the status names the first attempt.
+	// MayHaveActed returns err without reprise.ErrNotBegun. The status names the first attempt.
 	MayHaveActed(err error) error
 }
 

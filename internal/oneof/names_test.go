@@ -38,7 +38,7 @@ func (protoCodec) Decode(data []byte, v any) error {
 
 // refusedField returns the field for which an activity that takes an In waits, or "".
 func refusedField[In any](c reprise.Codec, input string) string {
-	r := reprise.NewRegistry(reprise.Recommended(), reprise.WithCodec(c))
+	r := reprise.NewRegistry(reprise.WithCodec(c))
 	reprise.Bind(r, reprise.NewActivity[In, reprise.None]("a"), reprise.NoOutput(func(context.Context, In) error { return nil }))
 	run, _ := r.Activity("a")
 	_, f := run(context.Background(), history.Payload(input))

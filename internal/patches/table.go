@@ -2,7 +2,7 @@ package patches
 
 import "strings"
 
-// NewestEdition is the highest edition that this release knows.
+// NewestEdition is the version of the rules that a new execution records. A history without that record has the old rules.
 const NewestEdition = 2
 
 // The names of corrections.
@@ -31,6 +31,8 @@ const (
 	UndoRefusesSteps       = "reprise.undo-refuses-steps"
 	ShieldsSectionCalls    = "reprise.shield-covers-section-calls"
 	KnowsHTTPOutcome       = "reprise.outcome-of-all-http-requests"
+
+	SelectReportsCancellation = "reprise.select-reports-cancellation"
 )
 
 // The names of markers, or their beginnings.
@@ -54,7 +56,7 @@ const (
 type Row struct {
 	// Level is the format level that a cluster needs to record it; 0: any.
 	Level int
-	// Edition is the first one that has the correction without a record; 0: every edition records it.
+	// Edition is the first version of the rules that has the correction without a record; 0: every execution records it.
 	Edition int
 	// About says what happened without the correction, or what the marker means.
 	About string
@@ -86,27 +88,29 @@ var Table = map[string]Row{
 	UndoesByEffect:         {0, 2, "a saga skipped a step whose output was lost, and undid a failed operation"},
 	DecodesOneofs:          {0, 2, "a protobuf oneof could not be decoded"},
 	RefusesLargeTags:       {0, 0, "an event whose inherited tags were too large was sent without them"},
-	DoneSeesArrival:        {6, 2, "Future.Done missed an event that had arrived"},
-	AwaitsOperations:       {6, 2, "the outcome of a canceled operation was dropped, so a saga undid one that had failed"},
-	KnowsAllAttempts:       {6, 2, "the error of the last attempt hid that an earlier one may have acted"},
-	LimitsAllAttempts:      {6, 2, "each attempt of RetryWith had the whole ScheduleToClose"},
-	TimeoutEndsRetries:     {6, 2, "RetryWith could repeat an attempt of AtMostOnce that had timed out"},
-	UndoesByAttempts:       {6, 2, "a saga looked only at the last error of a step, and undid one that never began"},
-	RefusedCallNeverBegan:  {7, 2, "a call that a cancellation had refused lacked ErrNotBegun"},
-	UndoRefusesSteps:       {7, 2, "a step that began while its saga was undone stayed in force"},
-	ShieldsSectionCalls:    {7, 2, "Shielded inside a critical section did not shield Do"},
-	KnowsHTTPOutcome:       {7, 2, "the end of a durable HTTP call hid that the server may have acted"},
+	DoneSeesArrival:        {0, 2, "Future.Done missed an event that had arrived"},
+	AwaitsOperations:       {0, 2, "the outcome of a canceled operation was dropped, so a saga undid one that had failed"},
+	KnowsAllAttempts:       {0, 2, "the error of the last attempt hid that an earlier one may have acted"},
+	LimitsAllAttempts:      {0, 2, "each attempt of RetryWith had the whole ScheduleToClose"},
+	TimeoutEndsRetries:     {0, 2, "RetryWith could repeat an attempt of AtMostOnce that had timed out"},
+	UndoesByAttempts:       {0, 2, "a saga looked only at the last error of a step, and undid one that never began"},
+	RefusedCallNeverBegan:  {0, 2, "a call that a cancellation had refused lacked ErrNotBegun"},
+	UndoRefusesSteps:       {0, 2, "a step that began while its saga was undone stayed in force"},
+	ShieldsSectionCalls:    {0, 2, "Shielded inside a critical section did not shield Do"},
+	KnowsHTTPOutcome:       {0, 2, "the end of a durable HTTP call hid that the server may have acted"},
 
-	Edition:        {7, 0, "the execution has an edition from 2 on; its number follows"},
-	RefusedUpdate:  {7, 0, "the check has refused an update that had waited; its number follows"},
-	StartsAndSends: {6, 0, "the first StartAndSend follows"},
+	SelectReportsCancellation: {8, 0, "Select returned the index of a canceled future as if that had won"},
+
+	Edition:        {0, 0, "the execution has today's rules; their version follows"},
+	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
+	StartsAndSends: {0, 0, "the first StartAndSend follows"},
 	NotRecorded:    {0, 0, "Recorded has said false for the step that follows"},
 	RefusedStart:   {0, 0, "the turn had no room for a step; the reason follows"},
-	Overrun:        {7, 0, "the run has exceeded a limit of events or streams; its failure follows"},
-	RefusedByRates: {6, 0, "the rates of a limiter did not allow a call; the reason follows"},
-	LocalBegins:    {6, 0, "the episode ends before a local activity; its name follows"},
-	LooksFor:       {6, 0, "the episode ends to fetch events; their name follows"},
-	TurnFull:       {6, 0, "the episode has no room for the next step; its name follows"},
+	Overrun:        {0, 0, "the run has exceeded a limit of events or streams; its failure follows"},
+	RefusedByRates: {0, 0, "the rates of a limiter did not allow a call; the reason follows"},
+	LocalBegins:    {0, 0, "the episode ends before a local activity; its name follows"},
+	LooksFor:       {0, 0, "the episode ends to fetch events; their name follows"},
+	TurnFull:       {0, 0, "the episode has no room for the next step; its name follows"},
 	Skipped:        {0, 0, "a wait has skipped a message; its number and the reason follow"},
 	CodecError:     {0, 0, "the codec has failed; package codecs has the forms"},
 	DefaultVersion: {0, 0, "the run continues with the default version of its orchestrator"},
