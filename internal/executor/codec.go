@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // asCodecError returns a [contract.ErrCodec] if an execution or an entity waits for its codec, and otherwise err.
@@ -18,18 +17,6 @@ func asCodecError(err error) error {
 	}
 	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Failure.Code == codecs.TransientCode {
 		return unfit.Why.Mark(contract.Because(contract.ErrCodec, err.Error()))
-	}
-	return err
-}
-
-// parkedForField lets an episode that would drop a field park its instance below [history.EffectsLevel], too. Leaders
-// repeat one with a [contract.ErrCodec] there at once and without end.
-func parkedForField(req *contract.EpisodeRequest, err error) error {
-	if req.FormatLevel >= history.EffectsLevel || !errors.Is(err, contract.ErrCodec) {
-		return err
-	}
-	if why := contract.ReasonOf(err); why.Code == reason.UnknownField {
-		return why.Mark(contract.Because(contract.ErrNoLocal, err.Error()))
 	}
 	return err
 }

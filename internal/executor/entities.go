@@ -64,7 +64,7 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 	}
 	defer e.end(t)
 	run := code.Begin(reprise.EntityInfo{
-		Hub: req.Key.Hub, Entity: req.Key.Instance, Execution: req.Key.Execution, Now: req.Now, NextID: req.NextID, Full: req.Full, MayFollow: req.MayFollow,
+		Hub: req.Key.Hub, Entity: req.Key.Instance, Execution: req.Key.Execution, Now: req.Now, NextID: req.NextID, Full: req.Full,
 		Fit: req.Fit, Older: req.Older,
 	}, req.State)
 	for ctx.Err() == nil && len(run.Batch().Results) < len(calls) && !run.Full() {

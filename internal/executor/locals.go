@@ -44,7 +44,7 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 		}
 		// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
 		mayRepeat := task.Announced && !kept.paused && !req.Untried
-		if result.Failure != nil && req.FormatLevel >= history.EffectsLevel && (mayRepeat || call.attempt.runsOn()) {
+		if result.Failure != nil && (mayRepeat || call.attempt.runsOn()) {
 			result.Failure = result.Failure.AsRunningOn()
 		}
 		if result.Pending {

@@ -19,7 +19,6 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/fairclock"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Options configure [Orchestrators], [Activities] and [Entities]. Zero values mean the
@@ -185,10 +184,7 @@ func (e *Orchestrators) episodeOf(ctx context.Context, req contract.EpisodeReque
 		})
 	}
 	e.end(ctx, t, kept, err)
-	if why := reason.Of(err); why.Code == reason.NeedsUpgrade {
-		return episode, why.Mark(contract.Because(contract.ErrNoLocal, err.Error()))
-	}
-	return episode, e.reportPanic(&req, parkedForField(&req, asCodecError(err)))
+	return episode, e.reportPanic(&req, asCodecError(err))
 }
 
 // giveVersion gives a new instance a version by continuing as new. So its record has the version, and lists, counts

@@ -61,9 +61,5 @@ func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) err
 			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance), "at", p.Site,
 			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
 	}
-	cause := contract.ErrPanicked
-	if req.FormatLevel < history.EffectsLevel {
-		cause = contract.ErrNoLocal // older leaders park for that, too
-	}
-	return contract.Because(cause, strings.ToValidUTF8(p.Error(), "?"))
+	return contract.Because(contract.ErrPanicked, strings.ToValidUTF8(p.Error(), "?"))
 }

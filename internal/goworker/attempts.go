@@ -66,7 +66,7 @@ type attempt struct {
 
 func newAttempts(code *executor.Activities, cuts *cuts) *attempts {
 	as := &attempts{code: code, cuts: cuts, stopping: make(chan struct{}), byID: make(map[contract.AttemptID]*attempt)}
-	as.buffers, as.writing = streambuf.New(as.askMayWrite), make(map[contract.AttemptID]sentBatch)
+	as.buffers, as.writing = streambuf.New(), make(map[contract.AttemptID]sentBatch)
 	as.ctx, as.abort = context.WithCancel(streambuf.NewContext(reprise.ContextWithStopping(context.Background(), as.stopping), as.buffers))
 	return as
 }

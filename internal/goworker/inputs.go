@@ -4,12 +4,14 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
@@ -100,6 +102,10 @@ func answerInput(conn *tether.Conn, note workerwire.Input) {
 	}
 }
 
+// errOldCluster parks a run whose leader could not store what this worker decides.
+var errOldCluster = contract.Because(contract.ErrNoLocal, fmt.Sprintf(
+	"a Go worker of release %s needs format level %d; upgrade all nodes to 0.6 or later, and run \"reprise cluster upgrade\"", layout.Release, layout.OldestLevel))
+
 // keepingInputs runs episodes, and keeps the inputs that they decide.
 type keepingInputs struct {
 	*executor.Orchestrators
@@ -108,8 +114,11 @@ type keepingInputs struct {
 
 // Episode implements [steps.Orchestrators].
 func (k keepingInputs) Episode(ctx context.Context, req contract.EpisodeRequest) (history.Episode, error) {
+	if req.FormatLevel < layout.OldestLevel {
+		return history.Episode{}, errOldCluster
+	}
 	episode, err := k.Orchestrators.Episode(ctx, req)
-	if err != nil || req.FormatLevel < history.EditionLevel {
+	if err != nil {
 		return episode, err
 	}
 	for _, e := range episode.Decided {

@@ -9,18 +9,6 @@ import (
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
-// askMayWrite asks the node whether the cluster can store streams. A write that waits asks again.
-func (as *attempts) askMayWrite() {
-	as.mu.Lock()
-	defer as.mu.Unlock()
-	as.note(as.main, workerwire.NoteMayWrite, nil)
-}
-
-func (as *attempts) mayWrite([]byte) error {
-	as.buffers.Allow()
-	return nil
-}
-
 // sentBatch is a batch on its way.
 type sentBatch struct {
 	streambuf.Batch

@@ -100,11 +100,10 @@ func (w *Worker) handlers(conn *tether.Conn, isMain bool) tether.Handlers {
 	return tether.Handlers{
 		Calls: calls,
 		Notes: map[tether.Method]func([]byte) error{
-			workerwire.NoteRun:      workerwire.Handle(func(task contract.ActivityTask) error { return w.attempts.run(conn, task) }),
-			workerwire.NoteCancel:   workerwire.Handle(w.attempts.cancel),
-			workerwire.NoteForget:   workerwire.Handle(w.attempts.forget),
-			workerwire.NoteMayWrite: w.attempts.mayWrite,
-			workerwire.NoteWritten:  workerwire.Handle(w.attempts.written),
+			workerwire.NoteRun:     workerwire.Handle(func(task contract.ActivityTask) error { return w.attempts.run(conn, task) }),
+			workerwire.NoteCancel:  workerwire.Handle(w.attempts.cancel),
+			workerwire.NoteForget:  workerwire.Handle(w.attempts.forget),
+			workerwire.NoteWritten: workerwire.Handle(w.attempts.written),
 		},
 	}
 }

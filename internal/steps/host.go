@@ -79,7 +79,7 @@ func (h *Host) episode(ctx context.Context, r *Request) (Answer, error) {
 	req.Arrived, req.Fence, req.TooLarge, req.FormatLevel = arrived, r.Fence, r.TooLarge, r.Level
 	req.Overrun, req.Guarded = r.Overrun, r.Guarded
 	episode, err := h.orchestrators.Episode(ctx, req)
-	if r.Level >= history.EffectsLevel && errors.Is(err, contract.ErrUnbound) {
+	if errors.Is(err, contract.ErrUnbound) {
 		return Answer{Unbound: unboundOf(err)}, nil
 	}
 	if err != nil {

@@ -56,7 +56,7 @@ type Request struct {
 
 	NewFields *codecs.NewFields `msgpack:",omitempty"`
 
-	// Sent names the results that Arrived leaves out. Only a Go worker that knows [history.EditionLevel] gets any.
+	// Sent names the results that Arrived leaves out. Only a Go worker gets any.
 	Sent []contract.SentResult `msgpack:",omitempty"`
 
 	Arrived  []byte `msgpack:",omitempty"`
@@ -88,7 +88,7 @@ type Answer struct {
 	Unfit *history.NondeterminismError `msgpack:",omitempty"`
 	// LacksSent is set if it does not have all results that the request names. It has run nothing.
 	LacksSent bool `msgpack:",omitempty"`
-	// Unbound is only sent from format level 6.
+	// Unbound says why it lacks the code.
 	Unbound *unbound `msgpack:",omitempty"`
 	// TooLong is the size of an episode that does not fit into a message. Carries is set if it continues as new
 	// with events that it has not received.

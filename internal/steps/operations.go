@@ -21,12 +21,12 @@ type OperationsRequest struct {
 	Now        time.Time
 	NextID     int32
 	Full       []history.InstanceID `msgpack:"Crowded,omitempty"`
-	MayFollow  bool                 `msgpack:",omitempty"`
 	Fit        history.Fit          `msgpack:",omitempty"`
-	// OlderFit replaces Fit for a host that must not drop fields. Fit is FitBest then, so that release 0.4 does not, either.
+	// OlderFit replaces Fit for a host that must not drop fields. Fit is FitBest then.
 	OlderFit history.Fit `msgpack:",omitempty"`
-	// Reasons is set by a leader that knows [OperationsAnswer].Unbound.
-	Reasons bool `msgpack:",omitempty"`
+	// MayFollow and Reasons are always set. Only hosts of release 0.6 read them.
+	MayFollow bool `msgpack:",omitempty"`
+	Reasons   bool `msgpack:",omitempty"`
 }
 
 // OperationsAnswer is a Batch. The results are events: each operation completed or
@@ -38,11 +38,9 @@ type OperationsAnswer struct {
 
 	KeepsWriter bool `msgpack:",omitempty"`
 	KeepsEvents bool `msgpack:",omitempty"`
-	// Fit repeats that of the request. Without it, a leader of release 0.5 takes the host for one that ignores it.
-	Fit history.Fit `msgpack:",omitempty"`
 	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
 	Unfit history.UnfitKind `msgpack:",omitempty"`
-	// Why is that of the same error. Release 0.4 sends none.
+	// Why is that of the same error.
 	Why *reason.Reason `msgpack:",omitempty"`
 	// Unbound replaces all other fields.
 	Unbound *unbound `msgpack:",omitempty"`
@@ -52,7 +50,7 @@ type OperationsAnswer struct {
 func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (history.Batch, error) {
 	r := &OperationsRequest{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
-		MayFollow: req.MayFollow, Fit: req.Fit, Reasons: true,
+		Fit: req.Fit, MayFollow: true, Reasons: true,
 	}
 	if req.Older {
 		r.Fit, r.OlderFit = history.FitBest, req.Fit
@@ -70,14 +68,10 @@ func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (hi
 		return history.Batch{}, err
 	case a.Unfit == 0:
 		return batch, nil
-	case a.Unfit > history.UnfitSecondChoice || len(batch.Results) != 1 || batch.Results[0].Failure == nil:
+	case a.Unfit > history.UnfitSecondChoice || a.Why == nil || len(batch.Results) != 1 || batch.Results[0].Failure == nil:
 		return history.Batch{}, errors.New("the host does not say why its code does not fit")
 	}
-	failure := batch.Results[0].Failure
-	if a.Why == nil {
-		a.Why = new(reason.Read(reason.StateMismatch, failure.Message))
-	}
-	return history.Batch{}, &history.UnfitError{Kind: a.Unfit, Failure: failure, Why: boundedReason(*a.Why)}
+	return history.Batch{}, &history.UnfitError{Kind: a.Unfit, Failure: batch.Results[0].Failure, Why: boundedReason(*a.Why)}
 }
 
 func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a OperationsAnswer, err error) {
@@ -87,20 +81,19 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	}
 	batch, err := h.entities.Operations(ctx, contract.EntityRequest{
 		Key: r.Key, Name: r.Name, State: r.State, Operations: asked, Now: r.Now.UTC(), NextID: r.NextID, Full: r.Full,
-		MayFollow: r.MayFollow, Fit: cmp.Or(r.OlderFit, r.Fit), Older: r.OlderFit != 0,
+		Fit: cmp.Or(r.OlderFit, r.Fit), Older: r.OlderFit != 0,
 	})
 	switch unfit, ok := errors.AsType[*history.UnfitError](err); {
 	case ok:
 		a = answerOf(history.Batch{Results: []history.OperationResult{{Failure: unfit.Failure}}})
 		a.Unfit, a.Why = unfit.Kind, &unfit.Why
-	case r.Reasons && errors.Is(err, contract.ErrUnbound):
+	case errors.Is(err, contract.ErrUnbound):
 		a.Unbound = unboundOf(err)
 	case err != nil:
 		return a, err
 	default:
 		a = answerOf(batch)
 	}
-	a.Fit = r.Fit
 	return a, nil
 }
 

@@ -22,7 +22,8 @@ func (u *unbound) err() error { return boundedReason(u.Why).Mark(errorOf(u.Code,
 
 func boundedReason(r reason.Reason) reason.Reason { return r.Code.With(bounded(r.Subject)) }
 
-// withReadReason adds the reason to an error of a host that has sent no [unbound], as those of release 0.4.
+// withReadReason adds the reason to an error that has come without an [unbound]: that of a query, or of a worker that
+// has refused a step before its host got it.
 func withReadReason(err error) error {
 	switch {
 	case !errors.Is(err, contract.ErrUnbound), errors.Is(err, contract.ErrPanicked):

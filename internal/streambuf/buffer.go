@@ -25,7 +25,6 @@ type Buffer struct {
 
 	nextBatch, nextCheckpoint time.Time // the earliest times to send them
 	sending                   bool
-	waits                     bool  // the leader has to hear that a write waits for the format level
 	flushes                   int   // calls of [Buffer.Flush] that wait
 	refusal                   error // why it takes and sends nothing more
 }
@@ -51,12 +50,9 @@ var (
 	errHeldFull = fmt.Errorf("%w: a local activity may write %d MiB; remove the option Local", reprise.ErrStreamFull, heldBytes>>20)
 )
 
-// Write adds an item. It waits while there is no room, or the cluster cannot store streams yet.
+// Write adds an item. It waits while there is no room.
 func (b *Buffer) Write(ctx context.Context, name string, item history.Payload, keeps bool) error {
 	t, size := b.table, len(item)+history.StreamItemOverhead
-	if err := t.awaitAllowed(ctx, b.tellWait); err != nil {
-		return err
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for b.refusal == nil && !b.hasRoom(size) {
@@ -82,14 +78,6 @@ func (b *Buffer) Write(ctx context.Context, name string, item history.Payload, k
 	b.bytes, t.bytes = b.bytes+size, t.bytes+size
 	t.mark(b)
 	return nil
-}
-
-// tellWait sends a batch without items, so that the leader can say why the attempt stands still.
-func (b *Buffer) tellWait() {
-	b.table.mu.Lock()
-	defer b.table.mu.Unlock()
-	b.waits = true
-	b.table.mark(b)
 }
 
 func (b *Buffer) hasRoom(size int) bool {
@@ -157,10 +145,10 @@ func (b *Buffer) written(checkpoint bool) (w history.Written) {
 // take returns the next batch, if one is due.
 func (b *Buffer) take(now time.Time) (Batch, bool) {
 	checkpoint := b.progress != nil && !now.Before(b.nextCheckpoint)
-	if now.Before(b.nextBatch) || b.bytes == 0 && !checkpoint && !b.waits {
+	if now.Before(b.nextBatch) || b.bytes == 0 && !checkpoint {
 		return Batch{}, false
 	}
-	b.sending, b.waits = true, false
+	b.sending = true
 	w := b.written(checkpoint)
 	w.Streams = slices.DeleteFunc(w.Streams, func(s history.StreamWrite) bool { return len(s.Items) == 0 && s.Keep == 0 })
 	return Batch{Writes: contract.Writes{Attempt: b.attempt, Written: w}, buffer: b, checkpoints: b.checkpoints}, true

@@ -2,7 +2,6 @@ package streambuf
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -28,18 +27,13 @@ const (
 	resendPause = 100 * time.Millisecond
 	// checkpointEvery is the shortest time between two checkpoints of an attempt that a leader gets.
 	checkpointEvery = time.Second
-	// askEvery is how often a write asks whether the cluster can store streams.
-	askEvery = time.Second
 )
 
 // Table has the buffers of a process. It is safe for concurrent use.
 type Table struct {
-	holds   bool // it sends nothing
-	ask     func()
-	allow   func()
-	allowed chan struct{} // closed by allow
-	wake    chan struct{} // capacity 1: unsent has a buffer
-	hurry   chan struct{} // capacity 1: unsent has one that is being flushed
+	holds bool          // it sends nothing
+	wake  chan struct{} // capacity 1: unsent has a buffer
+	hurry chan struct{} // capacity 1: unsent has one that is being flushed
 
 	mu     sync.Mutex // guards the fields below, and the buffers
 	bytes  int
@@ -47,33 +41,9 @@ type Table struct {
 	room   chan struct{}        // closed when there may be more room; nil: nobody waits
 }
 
-// New returns a table. Writes wait until [Table.Allow] is called, and call ask meanwhile, which must not block.
-func New(ask func()) *Table {
-	t := &Table{ask: ask, allowed: make(chan struct{}), wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), unsent: make(map[*Buffer]struct{})}
-	t.allow = sync.OnceFunc(func() { close(t.allowed) })
-	return t
-}
-
-// Allow says that all nodes of the cluster know streams. An older leader would drop the items in a result.
-func (t *Table) Allow() { t.allow() }
-
-// awaitAllowed calls waited each time that it has asked in vain.
-func (t *Table) awaitAllowed(ctx context.Context, waited func()) error {
-	for {
-		select {
-		case <-t.allowed:
-			return nil
-		default:
-		}
-		t.ask()
-		select {
-		case <-t.allowed:
-		case <-time.After(askEvery):
-			waited()
-		case <-ctx.Done():
-			return fmt.Errorf("wait until all nodes of the cluster know streams: %w", context.Cause(ctx))
-		}
-	}
+// New returns a table.
+func New() *Table {
+	return &Table{wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), unsent: make(map[*Buffer]struct{})}
 }
 
 // Open returns the buffer for an attempt. End it with [Buffer.End].
@@ -81,9 +51,8 @@ func (t *Table) Open(attempt contract.AttemptID) *Buffer { return &Buffer{table:
 
 // NewHeld returns a buffer that holds all items until [Buffer.End], as for a local activity.
 func NewHeld() *Buffer {
-	t := New(nil)
+	t := New()
 	t.holds = true
-	t.Allow()
 	return t.Open(contract.AttemptID{})
 }
 
@@ -163,7 +132,7 @@ func (t *Table) due(now time.Time, onlyFlushed bool) map[uint32][]Batch {
 
 // mark makes Run look at a buffer, if that has something to send. Call with mu held.
 func (t *Table) mark(b *Buffer) {
-	if b.sending || b.refusal != nil || b.bytes == 0 && b.progress == nil && !b.waits {
+	if b.sending || b.refusal != nil || b.bytes == 0 && b.progress == nil {
 		return
 	}
 	t.unsent[b] = struct{}{}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/internal/parse"
 )
 
-// The tags that say which part an activity or a child has in a saga. They count from edition 2 on.
+// The tags that say which part an activity or a child has in a saga. They count only if the code can clean up.
 const (
 	stepTag      = prefix + "step"
 	sagaTag      = prefix + "saga"
@@ -33,8 +33,8 @@ func isSet(tags map[string]string, name string) bool {
 	return set || err != nil
 }
 
-// Steps follows the activities and children of an execution in edition 2: which are open, and what they may have left
-// in force. It is not safe for concurrent use.
+// Steps follows the activities and children of an execution that can clean up: which are open, and what they may have
+// left in force. It is not safe for concurrent use.
 type Steps struct {
 	// Open has the calls without an outcome, by decision.
 	Open map[int32]*OpenCall

@@ -10,7 +10,7 @@ import (
 
 // A stream outlasts the token with which it was opened, because a new stream would cut off the steps that run.
 const (
-	// RenewsHeader is the gRPC header with which a node says that it takes new tokens. Release 0.4 would end the stream.
+	// RenewsHeader is the gRPC header with which a node says that it takes new tokens. Workers of release 0.6 look for it.
 	RenewsHeader = "reprise-renews"
 	// noteToken has the new token of a worker. It is alone in its message.
 	noteToken = Method("token")

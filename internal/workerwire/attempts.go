@@ -40,7 +40,7 @@ type Input struct {
 type Cancel struct {
 	Attempt contract.AttemptID
 	Reason  string
-	// Awaited is set if the result of its function is still wanted. A worker of release 0.5 ignores that.
+	// Awaited is set if the result of its function is still wanted.
 	Awaited bool `msgpack:",omitempty"`
 }
 

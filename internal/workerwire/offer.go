@@ -24,8 +24,7 @@ type Offer struct {
 	Limits [history.WorkKinds]int
 	// AttemptBytes is its memory for the inputs and results of activities.
 	AttemptBytes int64
-	// Movable says that it follows a [tether.Moved], or else comes back at once. Other workers try all their addresses
-	// first, and may lose their attempts meanwhile.
+	// Movable is always set. Without it, a node of release 0.6 would send the worker no [tether.Moved].
 	Movable bool
 }
 
@@ -40,7 +39,7 @@ type Welcome struct {
 	Node string
 	// Dev says that the node is for development, so that a debugger may stop either side.
 	Dev bool `msgpack:",omitempty"`
-	// Sides says that it knows side connections. Then ID names this connection, and Address is the node's for clients.
+	// Sides says that it takes side connections. Then ID names this connection, and Address is the node's for clients.
 	Sides   bool   `msgpack:",omitempty"`
 	ID      string `msgpack:",omitempty"`
 	Address string `msgpack:",omitempty"`

@@ -10,7 +10,7 @@ import "github.com/reprise-run/reprise/internal/tether"
 // knows all nodes at which the worker may have attempts.
 //
 // The main connection begins with all slots for activities, and its node lends free ones to the others. So all
-// together keep the worker's limit. All of this needs [history.EditionLevel].
+// together keep the worker's limit.
 const (
 	// NoteSide has no body.
 	NoteSide = tether.Method("side")

@@ -7,8 +7,8 @@ import (
 
 // A worker keeps what its attempts write to streams until a leader has committed it. Its node only passes it on.
 const (
-	// NoteMayWrite has no body. A worker sends it before its first write to a stream. Its node sends it back, if all
-	// nodes know streams.
+	// NoteMayWrite has no body. A worker of release 0.6 sends it before its first write to a stream, and waits until
+	// its node has sent it back.
 	NoteMayWrite = tether.Method("stream/may-write")
 	// NoteWrite has a list of [contract.Writes] of one partition. On one connection, an attempt sends more only after
 	// the verdict.

@@ -55,12 +55,10 @@ type Config struct {
 	// They return zero if there is none, and may be nil.
 	SilentNode   func(present map[peer.NodeID]uint64) time.Time
 	SilentWorker func(history.Slot) time.Time
-	// HasWitnesses reports whether other nodes know the slow attempts of such workers in a task hub. Witnessed returns
-	// the matching ones that this node knows. Both may be nil, and must not block.
-	HasWitnesses func(history.TaskHub) bool
+	// HasWitnesses is set if other nodes know the slow attempts of such workers. Witnessed returns the matching ones
+	// that this node knows. It may be nil, and must not block.
+	HasWitnesses bool
 	Witnessed    func(match func(leader.AttemptID) bool) []local.Witnessed
-	// AtLevel reports whether all nodes know a format level. Nil: they do.
-	AtLevel func(level int) bool
 	// EarlierHubs had Go workers before this process began, which may come back and say what they still run.
 	// EarlierSDKHubs had other workers, which cannot say that.
 	EarlierHubs, EarlierSDKHubs map[history.TaskHub]bool
@@ -82,18 +80,12 @@ type Config struct {
 	// HubLimit returns how many activities of a task hub may run at the same time in the whole cluster.
 	// 0: no limit.
 	HubLimit func(history.TaskHub) int
-	// Streams reports whether all nodes know streams. Nil: they do.
-	Streams func() bool
 	// Clock returns a time that is about the same on all nodes, even if some of their clocks are wrong.
 	Clock func() time.Time
 	// StopGrace is how long a stop of this node waits for attempts in Go, and WorkerStopGrace for those of workers.
 	StopGrace, WorkerStopGrace time.Duration
-	// WorkerStopGraceNow replaces WorkerStopGrace, if it is set.
-	WorkerStopGraceNow func() time.Duration
 	// Measure gets each attempt that has ended here. It may be nil.
-	Measure func(activity string, result leader.ActivityResult)
-	// MeasureInHub is the same with the task hub.
-	MeasureInHub func(hub history.TaskHub, activity string, result leader.ActivityResult)
+	Measure func(hub history.TaskHub, activity string, result leader.ActivityResult)
 	// Isolated reports whether the reason why an attempt waits must not name other task hubs. It may be nil.
 	Isolated func() bool
 	// Stalls says when the node has just woken up, and must begin no attempt. It may be nil.
@@ -169,7 +161,6 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodResults, d.handleResults)
 	r.Handle(methodHeartbeats, d.handleHeartbeats)
 	r.Handle(methodWrites, d.handleWrites)
-	r.Handle(methodFunctions, d.handleFunctions)
 	r.Handle(methodTraces, d.handleTraces)
 	r.Handle(methodRoom, d.handleRoom)
 }

@@ -81,7 +81,7 @@ func (c Config) ask(ctx context.Context, to peer.NodeID, method peer.Method, req
 type cancellation struct {
 	Attempt leader.AttemptID
 	Reason  string
-	// Awaited is set if its result is still wanted. That needs format level 7.
+	// Awaited is set if its result is still wanted.
 	Awaited bool `msgpack:",omitempty"`
 }
 

@@ -14,11 +14,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-const (
-	// methodFunctions is only sent from [history.EffectsLevel] on, and methodTraces replaces it at [history.EditionLevel].
-	methodFunctions = peer.Method("activity/functions")
-	methodTraces    = peer.Method("activity/traces")
-)
+const methodTraces = peer.Method("activity/traces")
 
 const functionsPatience = 2 * time.Second
 
@@ -26,20 +22,6 @@ const functionsPatience = 2 * time.Second
 type trace struct {
 	Runs      bool          `msgpack:",omitempty"`
 	SilentFor time.Duration `msgpack:",omitempty"` // 0: no host is silent
-}
-
-// FindFunctions is for [leader.Config].FindFunctions.
-func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool)) {
-	d.TraceFunctions(ids, func(traces []leader.FunctionTrace) { done(mayRun(traces)) })
-}
-
-// mayRun is for those who cannot take the time of a silence. They wait for a silent host as long as a queue does.
-func mayRun(traces []leader.FunctionTrace) []bool {
-	runs := make([]bool, len(traces))
-	for i, t := range traces {
-		runs[i] = t.Runs || time.Since(t.Silent) < history.QueueGrace
-	}
-	return runs
 }
 
 // TraceFunctions is for [leader.Config].TraceFunctions.
@@ -62,7 +44,8 @@ func (d *Dispatcher) TraceFunctions(ids []leader.AttemptID, done func([]leader.F
 				continue
 			}
 			wg.Go(func() {
-				there, err := d.askForTraces(ctx, node, ids)
+				var there []trace
+				err := d.cfg.ask(ctx, node, methodTraces, ids, &there)
 				now := time.Now()
 				mu.Lock()
 				defer mu.Unlock()
@@ -86,32 +69,11 @@ func noteSilence(t *leader.FunctionTrace, at time.Time) {
 	}
 }
 
-func (d *Dispatcher) askForTraces(ctx context.Context, node peer.NodeID, ids []leader.AttemptID) (traces []trace, err error) {
-	if d.cfg.AtLevel == nil || d.cfg.AtLevel(history.EditionLevel) {
-		err = d.cfg.ask(ctx, node, methodTraces, ids, &traces)
-		return traces, err
-	}
-	var runs []bool
-	err = d.cfg.ask(ctx, node, methodFunctions, ids, &runs)
-	for _, r := range runs {
-		traces = append(traces, trace{Runs: r})
-	}
-	return traces, err
-}
-
 // TurnRunsOn is that of a [leader.Config].
 func (d *Dispatcher) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
 	id := &leader.AttemptID{Hub: ref.Hub, Instance: ref.ID, TaskID: history.NoID}
 	d.turns.Store(id, nil)
 	return func() { d.turns.Delete(id) }
-}
-
-func (d *Dispatcher) handleFunctions(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var ids []leader.AttemptID
-	if err := msgpack.Unmarshal(body, &ids); err != nil {
-		return nil, fmt.Errorf("decode activities: %w", err)
-	}
-	return msgpack.Marshal(mayRun(d.tracesHere(ids)))
 }
 
 func (d *Dispatcher) handleTraces(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {

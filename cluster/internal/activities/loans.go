@@ -26,7 +26,7 @@ import (
 //   - A loan ends with the view in which it was made.
 //
 // A lender takes a loan back when the borrower has stopped asking. If several nodes need the same share, they take
-// turns. Nodes of release 0.3 neither lend nor borrow.
+// turns.
 
 const (
 	methodBorrow = peer.Method("activity/borrow")

@@ -90,7 +90,7 @@ const (
 	verdictHubFull  verdict = 7 // the limit of the task hub allows no more attempts now
 	verdictNoWorker verdict = 8 // no worker of the node takes it now
 
-	// The next two are sent as verdictLimited, which nodes of release 0.3 know; see [runAnswer].Crowded.
+	// The next two are sent as verdictLimited; see [runAnswer].Crowded.
 	verdictNoSlot   verdict = 20 // the free slots are kept for other activities
 	verdictNoMemory verdict = 21
 )
@@ -100,7 +100,7 @@ const (
 const heldFactor = 4
 
 func newRunner(cfg Config) *Runner {
-	stopBegan, buffers := make(chan struct{}), newBuffers(cfg)
+	stopBegan, buffers := make(chan struct{}), streambuf.New()
 	ctx := streambuf.NewContext(reprise.ContextWithStopping(cfg.Ctx, stopBegan), buffers)
 	return &Runner{
 		cfg: cfg, stopBegan: stopBegan, ctx: ctx, buffers: buffers, attempts: make(map[leader.AttemptID]*attempt),
@@ -188,13 +188,8 @@ func (w *Runner) begin(p *workPartition, a *attempt) {
 // finish takes the outcome of an attempt, as [Code].Start reports it.
 func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
 	defer w.cfg.Tasks.Done()
-	if !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
-		if w.cfg.Measure != nil {
-			w.cfg.Measure(a.task.Name, result)
-		}
-		if w.cfg.MeasureInHub != nil {
-			w.cfg.MeasureInHub(a.task.Attempt.Hub, a.task.Name, result)
-		}
+	if !result.Lost && w.cfg.Ctx.Err() == nil && w.cfg.Measure != nil { // the end of the node may have cut it short
+		w.cfg.Measure(a.task.Attempt.Hub, a.task.Name, result)
 	}
 	w.ended(a, result, returned != nil)
 	if returned != nil {

@@ -38,8 +38,7 @@ func (r *runAnswer) crowding(task *leader.ActivityTask, sent verdict) crowding {
 	return r.Crowded[i]
 }
 
-// sent returns a verdict as all nodes know it. A node of release 0.3 would repeat an attempt without a pause after
-// one that it does not know.
+// sent returns a verdict as [runAnswer].Verdicts has it.
 func (v verdict) sent() verdict {
 	if v == verdictNoSlot || v == verdictNoMemory {
 		return verdictLimited

@@ -183,17 +183,13 @@ func (w *Runner) atRisk() []Running {
 	if w.cfg.TimeLeftOnWorkers != nil {
 		onWorkers = w.cfg.TimeLeftOnWorkers()
 	}
-	workerGrace := w.cfg.WorkerStopGrace
-	if w.cfg.WorkerStopGraceNow != nil {
-		workerGrace = w.cfg.WorkerStopGraceNow()
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	groups := make(map[Running]Running)
 	for _, a := range w.attempts {
 		key := Running{Activity: a.task.Name, AtMostOnce: a.task.Options != nil && a.task.Options.AtMostOnce, Grace: w.cfg.StopGrace}
 		if a.task.ForWorker {
-			key.Grace = workerGrace
+			key.Grace = w.cfg.WorkerStopGrace
 		}
 		age := time.Since(a.began)
 		left := cmp.Or(onWorkers[a.task.Attempt], a.task.Timeout-age)

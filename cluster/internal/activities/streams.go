@@ -3,7 +3,6 @@ package activities
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -28,21 +27,6 @@ type writesMessage struct {
 type writesAnswer struct {
 	Epoch    uint64 // of the leader that answers
 	Verdicts []leader.WriteVerdict
-}
-
-// newBuffers returns the table for the attempts that run on a node.
-func newBuffers(cfg Config) (t *streambuf.Table) {
-	warn := sync.OnceFunc(func() {
-		cfg.Log.Warn("activities wait to write to streams; these need a newer format level: upgrade all nodes of the cluster")
-	})
-	t = streambuf.New(func() {
-		if cfg.Streams == nil || cfg.Streams() {
-			t.Allow()
-		} else {
-			warn()
-		}
-	})
-	return t
 }
 
 // sendBatches sends items of the node's own attempts. It does not block.

@@ -96,7 +96,7 @@ func (t *target) room(m *demand, now time.Time) int {
 }
 
 // slotsFor returns how many slots a node would give to an activity, if so many attempts ran there for other nodes.
-// The node knows better; but a node of release 0.3 has no reserve of its own.
+// It is an estimate: the node decides.
 func (t *target) slotsFor(u slots.User, spare, others int) int {
 	free := t.capacity - t.ours - others
 	if spare > 0 {

@@ -23,7 +23,7 @@ func (c *Config) witnessed(match func(leader.AttemptID) bool) []local.Witnessed 
 
 // mayHaveWitnesses reports whether an attempt that is not claimable is worth a search.
 func (d *Dispatcher) mayHaveWitnesses(a *dispatched) bool {
-	return a.forWorker && a.taken && d.cfg.HasWitnesses != nil && d.cfg.HasWitnesses(a.work.Hub)
+	return a.forWorker && a.taken && d.cfg.HasWitnesses
 }
 
 // prolong lets a search last as long as the witnesses of its attempt say. After the first word, only heartbeats count:

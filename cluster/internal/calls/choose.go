@@ -25,24 +25,20 @@ type sample struct {
 	fits []fields.Fit // of each binder; nil: all keep the input
 	// orchestrator has made the call. It is only set if the input decides, and the orchestrator is written in Go.
 	orchestrator string
-	// untold is set if no caller is noted, and no code that tells its types binds the orchestrator.
-	untold bool
 }
 
 // choice has the values of [history.CodeLabel] that may get an attempt now. It has none while the attempt waits for
 // code that has gone.
 type choice struct {
 	first, others []string
-	// spare has the pools that do not tell their types. They only get what the rest has no room for.
-	spare []string
-	all   bool // no code that takes work is left out
+	all           bool // no code that takes work is left out
 	// fenced is set if an unfit worker has gone lately. If it comes back, its node knows that before this one.
 	fenced bool
 	// barred is the canary, if it would get the attempt but has no share.
 	barred string
 }
 
-func (ch choice) codes() []string { return slices.Concat(ch.first, ch.others, ch.spare) }
+func (ch choice) codes() []string { return slices.Concat(ch.first, ch.others) }
 
 // knowsType reports whether the caller has told the type that it sends.
 func (c *call) knowsType() bool { return c.sent != nil && c.sent.input != "" }
@@ -128,7 +124,7 @@ func (c *call) withoutCanary(ch choice) choice {
 		return ch
 	}
 	for _, b := range c.binders {
-		if b.Node == "" && b.Release == c.canary.Release && slices.Contains(slices.Concat(ch.first, ch.others), b.Code) {
+		if b.Node == "" && b.Release == c.canary.Release && slices.Contains(ch.codes(), b.Code) {
 			is := func(code string) bool { return code == b.Code }
 			ch.first, ch.others = slices.DeleteFunc(ch.first, is), slices.DeleteFunc(ch.others, is)
 			ch.all, ch.barred = false, b.Release
@@ -142,21 +138,13 @@ func (c *call) differs(b binder) bool {
 	return c.sent != nil && c.sent.input != b.input && c.sent.input != "" && b.input != ""
 }
 
-// mayDiffer is also true for a binder of release 0.4, which does not tell its types, unless the caller is one, too.
-func (c *call) mayDiffer(b binder) bool {
-	callerTells := c.caller == nil && !c.untold || c.caller != nil && c.caller.tellsTypes()
-	return c.differs(b) || b.input == "" && callerTells
-}
+// mayDiffer is also true for a binder whose type is not known.
+func (c *call) mayDiffer(b binder) bool { return c.differs(b) || b.input == "" }
 
 // assists reports whether a binder is no other release of the caller's program, but is there to share its load: it has only
 // activities, or one of the two is a node and the other a worker.
 func (c *call) assists(b binder) bool {
 	return c.sent != nil && !c.mayDiffer(b) && (len(b.Orchestrators) == 0 || (b.Node == "") != (c.sent.Node == ""))
-}
-
-// isSpare reports whether a binder is a pool of release 0.4, and nothing suggests that the input has a new field.
-func (c *call) isSpare(b binder) bool {
-	return b.input == "" && len(b.Orchestrators) == 0 && !c.canary.IsSet() && !slices.Contains(c.fits, fields.Drops)
 }
 
 // isForeign reports whether the name means something else to a binder than to the caller. If the caller's own
@@ -213,14 +201,9 @@ func (c *call) choose() (ch choice) {
 			ch.first = append(ch.first, b.Code)
 		case best == own && r == keeps && !c.canary.IsSet() && !c.isForeign(b), best == keeps && r == unsure && !c.mayDiffer(b):
 			ch.others = append(ch.others, b.Code)
-		case r == unsure && c.isSpare(b):
-			ch.spare, ch.all = append(ch.spare, b.Code), false
 		default:
 			ch.all = false
 		}
-	}
-	if len(ch.first)+len(ch.others) == 0 { // the wait for a restart has an end
-		ch.spare = nil
 	}
 	return c.withoutCanary(ch)
 }

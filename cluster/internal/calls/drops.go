@@ -41,6 +41,7 @@ type drop struct {
 func (d *drop) work() history.Work { return history.Work{Hub: d.Hub, Kind: d.Kind, Name: d.Name} }
 
 // checkDrop notes if the code that has got an attempt drops a field of its input. Under load it checks a sample.
+// Only a program of release 0.6 can do that; see [history.Inputs].Checked.
 func (r *Router) checkDrop(c *call, got binder, task *leader.ActivityTask) {
 	if got.Inputs.Checked {
 		return
@@ -52,7 +53,7 @@ func (r *Router) checkDrop(c *call, got binder, task *leader.ActivityTask) {
 	if got.input == "" && c.caller != nil && got.Release == c.caller.Release {
 		return
 	}
-	if got.input == "" && c.mayDiffer(got) { // a caller that does not bind the activity may send any of the known types
+	if got.input == "" { // a caller that does not bind the activity may send any of the known types
 		for _, b := range c.binders {
 			ofCaller = cmp.Or(ofCaller, b.input)
 		}

@@ -63,8 +63,6 @@ func (h *Host) binds(orchestrator string) bool {
 	return found
 }
 
-func (h *Host) tellsTypes() bool { return len(h.Inputs.Activities)+len(h.Inputs.Orchestrators) > 0 }
-
 type codeKey struct {
 	hub                history.TaskHub
 	node, code, labels string
@@ -129,7 +127,7 @@ type activity struct {
 
 type binder struct {
 	*code
-	input string // the description of its type; empty: it is not known
+	input string // the description of its type; empty: it was left out, see [fields.Bounded]
 	read  func() fields.Value
 }
 
@@ -248,16 +246,6 @@ func (a *activity) add(more ...binder) {
 		a.binders = append(a.binders, b)
 		a.several, a.mixed = a.several || b.id != a.binders[0].id, a.mixed || b.input != a.binders[0].input
 	}
-}
-
-// hasTypesOf reports whether code that tells its types binds an orchestrator, or has done so lately.
-func (x *index) hasTypesOf(hub history.TaskHub, orchestrator string) bool {
-	for _, c := range x.codes {
-		if (c.Hub == hub || c.Hub == "") && c.tellsTypes() && c.binds(orchestrator) {
-			return true
-		}
-	}
-	return false
 }
 
 // find returns nil if no Go code binds an activity.

@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Equal types do not show that an input means the same to two releases. So work of edition 2 has a home: the release
-// that has made its input. While that is a canary or withdrawn, no other release gets the work.
+// Equal types do not show that an input means the same to two releases. So work has a home: the release
+// that has made its input. While that is a canary or withdrawn, no other release gets the work. A run that began under
+// old rules has no home.
 
 // IsKept reports whether only its home may get an activity or a run. That is not so for the work of other services. A
 // release that this node has never seen may bind anything. options may be nil.

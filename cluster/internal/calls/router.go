@@ -25,8 +25,6 @@ type Config struct {
 	Hosts func() []Host
 	// BoundAs returns work under the name of the function that runs it.
 	BoundAs func(history.Work) history.Work
-	// Enabled reports whether all nodes know [history.CodeLabel].
-	Enabled func() bool
 	Canary  func(history.TaskHub) history.Canary
 	// Withdrawn reports whether the workers of a release get no work. It may be nil.
 	Withdrawn func(hub history.TaskHub, release string) bool
@@ -100,7 +98,7 @@ func (r *Router) callOf(work history.Work, options *history.TaskOptions, home st
 		c.home = home
 		r.hasKept.Store(true)
 	}
-	if !c.several && c.home == "" && !barsCanary && (options == nil || options.Caller == 0) || !r.cfg.Enabled() {
+	if !c.several && c.home == "" && !barsCanary && (options == nil || options.Caller == 0) {
 		return c, false
 	}
 	c.options = cmp.Or(options, &history.TaskOptions{})
@@ -138,7 +136,6 @@ func (r *Router) Dispatch(task leader.ActivityTask) bool {
 		if c.options.Caller != 0 || !r.cfg.InSDK(history.WorkOf(task.Attempt.Hub, task.Orchestrator, "")) {
 			c.orchestrator = task.Orchestrator
 		}
-		c.untold = c.options.Caller == 0 && !r.index.Load().hasTypesOf(task.Attempt.Hub, c.orchestrator)
 		c.last.Store(c.options.Caller, c.sample)
 	}
 	ch := c.choose()
@@ -166,11 +163,11 @@ func (ch choice) inOrder(task *leader.ActivityTask) []string {
 	case ch.isFree():
 		return []string{""}
 	case task.Unread || task.Suspicion > 0:
-		return append(shuffled(slices.Concat(ch.first, ch.others)), ch.spare...)
+		return shuffled(ch.codes())
 	case task.Number%2 == 0:
-		return slices.Concat(shuffled(ch.others), shuffled(ch.first), shuffled(ch.spare))
+		return slices.Concat(shuffled(ch.others), shuffled(ch.first))
 	}
-	return slices.Concat(shuffled(ch.first), shuffled(ch.others), shuffled(ch.spare))
+	return slices.Concat(shuffled(ch.first), shuffled(ch.others))
 }
 
 func shuffled(codes []string) []string {
@@ -209,7 +206,7 @@ func (r *Router) HasRoom(work history.Work, options *history.TaskOptions, attemp
 		return false
 	}
 	c.heldBack.Store(true)
-	c.sample = sample{untold: true} // the one that leaves out the least
+	c.sample = sample{} // the one that leaves out the least
 	return attempts == 1 && r.hasRoomIn(c.choose(), work, c.options, 1)
 }
 

@@ -42,15 +42,11 @@ type Config struct {
 	Refuses func(history.TaskHub) error
 	// Withdrawn reports whether the workers of a release must get no work. It does not block, and may be nil.
 	Withdrawn func(hub history.TaskHub, release string) bool
-	// TakesSides reports whether all nodes know side connections, and Nodes how many there are. Address returns that of
-	// this one for clients. None blocks. Nil: the node never takes side connections.
-	TakesSides func() bool
-	Nodes      func() int
-	Address    func() string
+	// Nodes returns how many nodes there are, and Address that of this one for clients. Neither blocks.
+	Nodes   func() int
+	Address func() string
 	// StillConnected reports whether the process of a worker with side connections has another one than w. It asks other nodes.
 	StillConnected func(ctx context.Context, w *history.Worker) bool
-	// Streams reports whether all nodes know streams.
-	Streams func() bool
 	// Write brings writes to the leader of their partition, and calls done with a verdict for each. It does not block.
 	Write func(all []leader.Writes, done func([]leader.WriteVerdict))
 	// Ctx ends with the node.
@@ -129,7 +125,7 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 		workerwire.NoteEnded:     workerwire.Handle(func(e workerwire.Ended) error { return g.takeResult(l, e) }),
 		workerwire.NoteReturned:  workerwire.Handle(func(id leader.AttemptID) error { return g.takeReturn(l, id) }),
 		workerwire.NoteInput:     workerwire.Handle(func(in workerwire.Input) error { return g.takeInputNote(l, in) }),
-		workerwire.NoteMayWrite:  func([]byte) error { return g.takeMayWrite(l) },
+		workerwire.NoteMayWrite:  l.takeMayWrite,
 		workerwire.NoteWrite:     workerwire.Handle(func(all []leader.Writes) error { return g.takeWrites(l, all) }),
 	}})
 	g.remove(l, reason)
@@ -138,7 +134,7 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 }
 
 func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
-	if err := cmp.Or(g.checkOffer(&o, l.worker.Go), checkLimits(o.About.ActivityLimits), g.checkSides(&o)); err != nil {
+	if err := cmp.Or(workerwire.CheckRelease(o.About.Release), g.checkOffer(&o, l.worker.Go), checkLimits(o.About.ActivityLimits), checkSides(&o)); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	w, first := l.worker, l.worker.Go == nil
@@ -165,7 +161,7 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 		g.openRoom(l)
 		l.cancelRefused()
 	}
-	l.worker, l.movable, g.links[w.ID] = w, o.Movable, l
+	l.worker, g.links[w.ID] = w, l
 	g.noteWithdrawn(l)
 	l.tellIfDone()
 	if g.lend(l); first && !l.isSide {
@@ -188,7 +184,7 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 
 func (g *Gateway) welcome(w *history.Worker) workerwire.Welcome {
 	welcome := workerwire.Welcome{Node: w.Node, Dev: g.cfg.Dev}
-	if g.cfg.TakesSides != nil && !g.cfg.Dev { // also below the level: the worker tries until that has risen
+	if !g.cfg.Dev {
 		welcome.Sides, welcome.ID, welcome.Address = true, w.ID, g.cfg.Address()
 	}
 	return welcome

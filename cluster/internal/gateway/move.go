@@ -37,7 +37,7 @@ func (g *Gateway) beginMove(worker string) *link {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	l := g.links[worker]
-	if l == nil || !l.movable || l.leaving || l.lapsed || g.cfg.Dev || len(l.leases) > workerwire.MaxClaims {
+	if l == nil || l.leaving || l.lapsed || g.cfg.Dev || len(l.leases) > workerwire.MaxClaims {
 		return nil
 	}
 	for _, until := range l.room.spent {

@@ -54,7 +54,7 @@ func (g *Gateway) takeSide(l *link) error {
 
 // admitSide decides on a new side connection. Call with admitting held.
 func (g *Gateway) admitSide(l *link, w *history.Worker, o workerwire.Offer) error {
-	if g.cfg.TakesSides == nil || !g.cfg.TakesSides() || g.cfg.Closed() || l.claims != nil {
+	if g.cfg.Closed() || l.claims != nil {
 		return errNoSide
 	}
 	g.mu.Lock()
@@ -80,10 +80,7 @@ func lists(w *history.Worker, id string) bool {
 }
 
 // checkSides reports why the side connections in an offer are invalid.
-func (g *Gateway) checkSides(o *workerwire.Offer) error {
-	if len(o.About.Sides) > 0 && g.cfg.TakesSides == nil {
-		return errors.New("the worker has side connections, and this cluster takes none")
-	}
+func checkSides(o *workerwire.Offer) error {
 	free := o.Limits[history.ActivityWork]
 	for _, s := range o.About.Sides {
 		if free -= s.Slots; s.Slots < 0 || free < 0 || max(len(s.ID), len(s.Node)) > maxIDBytes {
@@ -155,7 +152,7 @@ func (l *link) isDetourFrom(node peer.NodeID) bool {
 // activities have limits keeps them all, because only one node can count for those. Call with mu held.
 func (g *Gateway) lend(l *link) {
 	w := &l.worker
-	if l.isSide || g.cfg.Nodes == nil || len(w.Go.ActivityLimits) > 0 || w.Go.Stopping || len(w.Names[history.ActivityWork]) == 0 {
+	if l.isSide || len(w.Go.ActivityLimits) > 0 || w.Go.Stopping || len(w.Names[history.ActivityWork]) == 0 {
 		return
 	}
 	for _, s := range w.Go.Sides {

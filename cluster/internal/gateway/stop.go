@@ -28,7 +28,6 @@ const (
 type departure struct {
 	calls    int  // that wait for their answer
 	leaving  bool // it is being sent away
-	movable  bool // see [workerwire.Offer]
 	moving   bool // by [Gateway.Move]; then it gets no attempts, although the node takes them
 	lapsed   bool // its token has expired
 	toldDone bool

@@ -18,10 +18,8 @@ const (
 )
 
 // takeMayWrite answers a [workerwire.NoteMayWrite].
-func (g *Gateway) takeMayWrite(l *link) error {
-	if g.cfg.Streams() {
-		l.tell(workerwire.NoteMayWrite, nil)
-	}
+func (l *link) takeMayWrite([]byte) error {
+	l.tell(workerwire.NoteMayWrite, nil)
 	return nil
 }
 

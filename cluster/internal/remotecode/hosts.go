@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -58,6 +59,9 @@ func newHosts(c *cluster) *hosts {
 
 // runs reports whether a Go worker is offered some work. Its answer says whether its code fits.
 func (hs *hosts) runs(w *history.Worker, work history.Work) bool {
+	if workerwire.CheckRelease(w.Go.Release) != nil { // a node of the previous release may have taken it
+		return false
+	}
 	return w.BindsInGo(work.Kind, work.Name) && !w.Go.Stopping && !hs.cluster.Drained(peer.NodeID(w.Node))
 }
 

@@ -7,48 +7,28 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// The format level says nothing about Go workers. One that cannot decode a history answers with an error that looks
-// transient, and would be asked again for ever. So the leader's node does not send it such a history.
+// A Go worker of an earlier release would misread a history with a form that it does not know. So the leader's node
+// does not send it such a history.
 
-// oldWorkerLevels has the format level of each earlier release of Go workers.
-var oldWorkerLevels = map[string]int{"0.4": 5, "0.5": 6}
-
-// These park one instance. The worker still gets the others.
-var (
-	errOldWorker   = needsNewerWorker("history")
-	errCannotGuard = needsNewerWorker("guarded rewind")
-)
-
-func needsNewerWorker(what string) error {
-	why := reason.OldWorker.With(what)
+// errOldWorker parks one instance. The worker still gets the others.
+var errOldWorker = func() error {
+	why := reason.OldWorker.With("history")
 	return why.Mark(contract.Because(leader.ErrNoLocal, why.Text()))
-}
+}()
 
-// CanGuard reports whether a Go worker lets the leader hold its local activities back after a guarded rewind.
-func CanGuard(w history.Worker) bool { return knowsEditions(&w) }
-
-// knowsEditions reports whether a Go worker knows the forms of [history.EditionLevel].
-func knowsEditions(w *history.Worker) bool {
-	level, old := oldWorkerLevels[w.Go.Release]
-	return !old || level >= history.EditionLevel
-}
-
-// cannotRead reports whether the worker could not decode or replay one of the events.
+// cannotRead reports whether the worker could not replay one of the events.
 func cannotRead(w *history.Worker, events []history.Event) bool {
-	known, old := oldWorkerLevels[w.Go.Release]
-	return old && slices.ContainsFunc(events, func(e history.Event) bool {
-		return needsEditions(e) || known < history.EffectsLevel && needsEffects(e)
-	})
+	return slices.ContainsFunc(events, func(e history.Event) bool { return !workerwire.CanRead(w.Go.Release, e) })
 }
 
-// readableBy returns a request whose history fails with [errOldWorker] where the worker could not decode it.
+// readableBy returns a request whose history fails with [errOldWorker] where the worker could not replay it.
 func readableBy(w *history.Worker, req *leader.EpisodeRequest) *leader.EpisodeRequest {
-	if _, old := oldWorkerLevels[w.Go.Release]; !old {
+	if workerwire.CanReadAll(w.Go.Release) {
 		return req
 	}
 	checked := *req
@@ -61,32 +41,6 @@ func readableBy(w *history.Worker, req *leader.EpisodeRequest) *leader.EpisodeRe
 		})
 	}
 	return &checked
-}
-
-// needsEditions reports whether an event has a form of [history.EditionLevel].
-func needsEditions(e history.Event) bool {
-	switch b := e.Body.(type) {
-	case *history.PatchApplied:
-		return patches.Table[patches.NameOf(b.Patch)].Level >= history.EditionLevel
-	case *history.TaskCancelRequested:
-		return true
-	}
-	return false
-}
-
-// needsEffects reports whether an event has a field of [history.EffectsLevel].
-func needsEffects(e history.Event) bool {
-	switch b := e.Body.(type) {
-	case *history.TimerCreated:
-		return b.Step != nil
-	case *history.EventSent:
-		return len(b.Tags) > 0
-	case *history.EventRaised:
-		return len(b.Tags) > 0
-	case *history.UpdateRequested:
-		return len(b.Tags) > 0
-	}
-	return false
 }
 
 // asksNewer unwraps [errOldWorker]. As an error of reading, it would end the search for a host.

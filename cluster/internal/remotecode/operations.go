@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
@@ -16,7 +15,7 @@ import (
 
 // Operations implements [leader.EntityExecutor].
 func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
-	older, absent := e.olderReleases(&req)
+	older := e.olderReleases(&req)
 	batch, err := e.firstThatFits(ctx, req, older)
 	if weightOf(err) != int(history.UnfitSecondChoice) {
 		return batch, err
@@ -29,14 +28,14 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 				return batch, err
 			}
 		}
-		err = &contract.OlderReleaseError{UnfitError: unfit, Absent: absent}
+		err = &contract.OlderReleaseError{UnfitError: unfit}
 	}
 	return batch, err
 }
 
-func (e *Executor) olderReleases(req *leader.EntityRequest) ([]uint64, time.Duration) {
+func (e *Executor) olderReleases(req *leader.EntityRequest) []uint64 {
 	if req.Writer == 0 || e.Cluster.Older == nil {
-		return nil, 0
+		return nil
 	}
 	return e.Cluster.Older(workOfEntity(req), req.Writer, req.Created)
 }

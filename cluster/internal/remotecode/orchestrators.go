@@ -24,7 +24,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 				e.address(&req, route{node: e.self})
 				episode, err := e.code.Episode(ctx, req)
 				req.Untried = req.Untried && ranNoLocal(err)
-				err = e.addRelease(nil, e.self, req.FormatLevel, &episode, err)
+				err = e.addRelease(nil, e.self, &episode, err)
 				return episode, err
 			},
 			func(here error) (history.Episode, error) {
@@ -72,7 +72,7 @@ func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAns
 // address completes a request for one host. A query needs that, too: later episodes continue its replay.
 func (e *Executor) address(req *leader.EpisodeRequest, to route) {
 	req.NewFields = e.Cluster.NewFields(runOf(req), e.Cluster.ReleaseOf(to.worker, to.node))
-	if req.Asked != nil && req.FormatLevel >= history.EditionLevel {
+	if req.Asked != nil {
 		req.Asked.Set(e.Cluster.ReleaseName(to.worker, to.node))
 	}
 }
@@ -132,7 +132,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 		e.address(&asked, v.route)
 		episode, err := e.watchedEpisode(v, &asked)
 		*untried = *untried && ranNoLocal(err)
-		err = e.addRelease(v.worker, v.node, req.FormatLevel, &episode, err)
+		err = e.addRelease(v.worker, v.node, &episode, err)
 		if err == nil && len(episode.Unrecorded) > 0 {
 			if err = e.hosts.askOtherRelease(v, &episode, req.Arrived); err == leader.ErrNoHandler {
 				refusing = new(episode)
@@ -152,7 +152,7 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 // sentBy returns the results that a host has sent. w is nil for a node.
 func sentBy(w *history.Worker, all []contract.SentResult) (sent []contract.SentResult) {
 	for _, s := range all {
-		if w != nil && w.Go.Process == s.Process && knowsEditions(w) {
+		if w != nil && w.Go.Process == s.Process {
 			sent = append(sent, s)
 		}
 	}

@@ -47,7 +47,7 @@ func (e *Executor) Keeper(key leader.ExecutionKey) (process string, mark uint64)
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	at := hs.positions[key]
-	if at.host == nil || at.host.worker == nil || !knowsEditions(at.host.worker) {
+	if at.host == nil || at.host.worker == nil {
 		return "", 0
 	}
 	return at.host.id.process, uint64(at.mark)

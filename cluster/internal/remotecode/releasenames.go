@@ -19,14 +19,11 @@ type releaseError struct {
 func (e releaseError) Unwrap() error { return e.error }
 
 // addRelease adds the release of a Go worker, or else of a node, to its episode or to its error.
-func (e *Executor) addRelease(w *history.Worker, node peer.NodeID, level int, episode *history.Episode, err error) error {
+func (e *Executor) addRelease(w *history.Worker, node peer.NodeID, episode *history.Episode, err error) error {
 	if err != nil && !causedByCode(err) {
 		return err
 	}
-	id, name := e.Cluster.ReleaseOf(w, node), ""
-	if level >= history.EditionLevel {
-		name = e.Cluster.ReleaseName(w, node)
-	}
+	id, name := e.Cluster.ReleaseOf(w, node), e.Cluster.ReleaseName(w, node)
 	if err != nil {
 		return releaseError{err, id, name}
 	}

@@ -30,8 +30,6 @@ type Binders func(name string) []peer.NodeID
 
 // cluster is what an executor knows about other hosts, besides the names that nodes bind. Only CallWorker may block.
 type cluster struct {
-	// Deprecated: KnowsSteps has no effect. All nodes keep executions for others.
-	KnowsSteps func(peer.NodeID) bool
 	// Workers returns the workers of a task hub. If it is nil, so may be the other functions below.
 	Workers    func(history.TaskHub) []history.Worker
 	CallWorker func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error)
@@ -49,9 +47,8 @@ type cluster struct {
 	ReleaseOf func(*history.Worker, peer.NodeID) uint64
 	// ReleaseName is like ReleaseOf, but returns the name of the release, if it has one.
 	ReleaseName func(*history.Worker, peer.NodeID) string
-	// Older returns the releases before the writer of an entity's state, and for how long all others have been absent.
-	// It may be nil.
-	Older func(work history.Work, writer uint64, created time.Time) ([]uint64, time.Duration)
+	// Older returns the releases before the writer of an entity's state. It may be nil.
+	Older func(work history.Work, writer uint64, created time.Time) []uint64
 	// Dev is set if hosts may stand at a breakpoint. Then none counts as silent.
 	Dev bool
 	// Route says which releases may run a step; nil: all.

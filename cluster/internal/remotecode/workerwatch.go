@@ -23,9 +23,6 @@ func (e *Executor) episodeOnWorker(v *visit, req *leader.EpisodeRequest) (episod
 	if cannotRead(v.worker, req.Arrived) {
 		return episode, errOldWorker
 	}
-	if req.Guarded && !CanGuard(*v.worker) {
-		return episode, errCannotGuard
-	}
 	err = e.Cluster.Guard.OnGoWorker(v.ctx, v.worker, crashes.OfEpisode("", req), func(bool) (r crashes.Result) {
 		episode, r.Err = e.episodeOn(v, readableBy(v.worker, req))
 		r.Err = asksNewer(r.Err)

@@ -140,6 +140,9 @@ func (c *nameCheck) play(ctx context.Context, slot int, in *replay.Instance) (m 
 		if err != nil || m.Error != "" {
 			return m, begun, err
 		}
+		if release := c.worker.Go.Release; !workerwire.CanRead(release, e) {
+			return workerwire.Misfit{Error: fmt.Sprintf("release %s of Reprise cannot replay its history; build the worker with a newer one", release)}, true, nil
+		}
 		events, begun = append(events, e), true
 		bytes += len(history.PayloadOf(e.Body)) + history.FailureIn(e.Body).Bytes()
 	}

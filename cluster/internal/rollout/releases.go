@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -20,7 +19,7 @@ import (
 const (
 	// ReleasesFile has [Releases.Encode] in a data directory.
 	ReleasesFile = "entity-releases"
-	// methodReleases returns all sightings that a node knows. Nodes before release 0.5 do not have it.
+	// methodReleases returns all sightings that a node knows.
 	methodReleases = peer.Method("entities/releases")
 	// Beyond these bounds, what has been absent longest is forgotten.
 	maxReleases    = 32 // of one name
@@ -74,11 +73,11 @@ type sightings struct {
 func ReleaseID(code string) uint64 { return xxhash.Sum64String(code) }
 
 // Older returns the releases that appeared before the writer of an entity's state, or whose shape appeared before
-// the writer's, and for how long all others have been absent.
+// the writer's.
 // One that appeared together with the writer counts as older if it was there before the entity, or
-// if the entity was there before all releases, as after an upgrade from release 0.4.
+// if the entity was there before all releases, as in data of release 0.4.
 // For [contract.UnknownWriter], each release may be the writer.
-func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64, absent time.Duration) {
+func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64) {
 	r.mu.RLock()
 	all := slices.Concat(r.known[hashOf(work.Hub, work.Name)], r.known[hashOf("", work.Name)])
 	r.mu.RUnlock()
@@ -87,9 +86,8 @@ func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (o
 	if i := indexOf(all, writer); i >= 0 {
 		writers = all[i : i+1]
 	} else if writer != contract.UnknownWriter {
-		return nil, 0
+		return nil
 	}
-	absent = math.MaxInt64
 	since := make(map[uint64]time.Time, len(all))
 	for i, s := range all {
 		since[s.ID] = shapeSince(all[:i], s)
@@ -98,24 +96,13 @@ func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (o
 		return a.Before(b) || a.Sub(b) < together && (created.Before(all[0].First) || a.Before(created))
 	}
 	for _, s := range all {
-		isOlder := false
-		for _, w := range writers {
-			if s.ID != w.ID && (precedes(s.First, w.First) || s.Shape != w.Shape && precedes(since[s.ID], since[w.ID])) {
-				if isOlder = true; s.Present {
-					absent = min(absent, w.absent())
-				}
-			}
-		}
-		if isOlder {
+		if slices.ContainsFunc(writers, func(w sighting) bool {
+			return s.ID != w.ID && (precedes(s.First, w.First) || s.Shape != w.Shape && precedes(since[s.ID], since[w.ID]))
+		}) {
 			older = append(older, s.ID)
-		} else {
-			absent = min(absent, s.absent())
 		}
 	}
-	if absent == math.MaxInt64 { // the release that runs has not been observed yet
-		absent = 0
-	}
-	return older, absent
+	return older
 }
 
 // shapeSince returns since when releases have had the shape of s, without a long gap.

@@ -129,7 +129,7 @@ func (x *Index) Route(r Run) *Route {
 	return ofChild
 }
 
-// routeHome keeps a run of edition 2 with a canary or a withdrawn release. A rewound run prefers its release in any case,
+// routeHome keeps a run that has a home with a canary or a withdrawn release. A rewound run prefers its release in any case,
 // because its calls go where its next turn runs. Nil: the other rules decide.
 func (x *Index) routeHome(r Run) *Route {
 	if r.Home == "" {

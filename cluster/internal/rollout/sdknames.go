@@ -11,8 +11,8 @@ import (
 // for all other names would get their calls while such a worker or its node restarts.
 
 const (
-	// sdkActivity is the kind of those names. It is stored and sent. No work has it, so nodes of release 0.4 only pass
-	// them on. The names are in lower case, and the empty one stands for a worker without filters.
+	// sdkActivity is the kind of those names. It is stored and sent. No work has it.
+	// The names are in lower case, and the empty one stands for a worker without filters.
 	sdkActivity history.WorkKind = 255
 	// keepAllNames is [keepNames] for a worker without filters. It is shorter, because one stray worker takes all.
 	keepAllNames = 24 * time.Hour

@@ -49,7 +49,7 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 		return err
 	}
 	nodes := p.nodesFor(a)
-	hasWitnesses := a.Token != "" && (a.Kind == history.EntityWork || a.Kind == history.ActivityWork && p.HasWitnesses(a.From.Hub))
+	hasWitnesses := a.Token != "" && (a.Kind == history.EntityWork || a.Kind == history.ActivityWork && p.HasWitnesses())
 	if len(nodes) == 0 && !hasWitnesses {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, e
 			return false, err
 		}
 	}
-	if f.Answer.Kind == history.ActivityWork && f.Answer.Token != "" && p.leavesToWitnesses(f.Answer.From.Hub) {
+	if f.Answer.Kind == history.ActivityWork && f.Answer.Token != "" && p.leavesToWitnesses() {
 		return false, nil
 	}
 	found, err = p.take(f.Answer, f.Bearer)

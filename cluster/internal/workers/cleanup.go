@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// cleanup is what follows a cancellation or a time limit in edition 2.
+// cleanup is what follows a cancellation or a time limit, if the code can clean up.
 type cleanup struct {
 	failure *history.Failure // with which the execution ends; nil until the code is told
 	reason  string
@@ -154,7 +154,7 @@ func (x *execution) cutCleanup(why string) history.Episode {
 	return x.cancel(x.cleanup.reason, &f)
 }
 
-// settle adds to an episode what the server decides in edition 2. byCode is false if no worker has run it.
+// settle adds to an episode what the server decides for code that can clean up. byCode is false if no worker has run it.
 func (x *execution) settle(req *leader.EpisodeRequest, episode *history.Episode, byCode bool) error {
 	for i := range episode.Decided {
 		x.steps.Annotate(&episode.Decided[i])

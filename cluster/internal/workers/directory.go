@@ -47,7 +47,7 @@ type roster struct {
 	Finishing []finishingWorker `msgpack:",omitempty"`
 	// WithSides are the task hubs whose Go workers have side connections to the node.
 	WithSides []history.TaskHub `msgpack:",omitempty"`
-	// SlowAttempts are those of task hubs with edition 2, which needs [history.EditionLevel].
+	// SlowAttempts are the attempts for which other nodes are witnesses.
 	SlowAttempts []slowAttempt `msgpack:",omitempty"`
 }
 

@@ -11,15 +11,13 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Code on an SDK states its edition in a wrapper around its custom status, and the first turn records that. The server
-// answers with external events that are in no history. Neither takes the ID of an action, so code with and without an
-// edition can replay the same history. See docs/reference/sdk-contract.md.
+// Plain code on an SDK cannot clean up after a cancellation. Code that can says so in a wrapper around its custom status:
+// it states an edition, and the first turn records that. The server answers with external events that are in no history.
+// Neither takes the ID of an action, so both kinds of code can replay the same history. See docs/reference/sdk-contract.md.
 
 const (
 	editionEvent = "reprise.edition"
@@ -55,14 +53,14 @@ func unwrapStatus(status history.Payload) (statusWrapper, error) {
 	}
 	switch r := w.Repaired; {
 	case r == nil && (w.Edition < 2 || w.Edition > patches.NewestEdition):
-		return w, fmt.Errorf("the custom status states edition %d; want at least 2, and at most %d", w.Edition, patches.NewestEdition)
+		return w, fmt.Errorf("the custom status has the value %d for \"reprise.edition\"; want at least 2, and at most %d", w.Edition, patches.NewestEdition)
 	case r != nil && (r[0] < 1 || r[1] < r[0] || w.Edition != 0):
-		return w, fmt.Errorf("the custom status states the repairs %v; want the first and the last, from 1, and no edition", *r)
+		return w, fmt.Errorf("the custom status states the repairs %v; want the first and the last, from 1, and no \"reprise.edition\"", *r)
 	}
 	return w, nil
 }
 
-// offerEdition tells a worker in the first turn that this leader will not ignore its edition, as one of 0.5 would.
+// offerEdition tells a worker in the first turn that the server records its edition. A wrapper may ask for that.
 func (x *execution) offerEdition(head *encoder) {
 	if len(x.past) == 0 {
 		head.property(editionEvent, strconv.Itoa(patches.NewestEdition))
@@ -74,9 +72,6 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	wrapper, err := unwrapStatus(episode.CustomStatus)
 	if err != nil {
 		return episode, err
-	}
-	if wrapper.Repaired != nil && req.FormatLevel < history.EditionLevel {
-		return episode, mismatchError("the worker has stated repairs, but its work item had no property reprise.repaired")
 	}
 	stated := wrapper.Edition
 	episode.CustomStatus = history.Payload(wrapper.Status)
@@ -98,14 +93,9 @@ func (x *execution) accept(req *leader.EpisodeRequest, episode history.Episode) 
 	x.cleanup.unwanted, x.events.unread = wrapper.Cancel, wrapper.Unread
 	x.keepChildIDs(episode.Decided)
 	begins := func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionStarted }
-	switch {
-	case stated == 0 || x.position.LastID != history.NoID || !slices.ContainsFunc(req.Arrived, begins):
-	case req.FormatLevel >= history.EditionLevel:
+	if stated != 0 && x.position.LastID == history.NoID && slices.ContainsFunc(req.Arrived, begins) {
 		x.newSteps()
 		episode.Decided = slices.Insert(episode.Decided, 0, history.Event{Body: history.EditionRecord(stated)})
-	default:
-		why := reason.NeedsUpgrade.With(strconv.Itoa(stated))
-		return episode, why.Mark(contract.Because(contract.ErrNoLocal, why.Text()))
 	}
 	return episode, nil
 }

@@ -114,8 +114,8 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 	}
 	it.run = crashes.OfEpisode(crashes.Workers, req)
 	it.mayPark = req.Worker != nil && !req.LetFail
-	it.checksEnd = req.LostEnd != nil && req.FormatLevel >= history.EditionLevel && x.activities <= 0 && len(x.children) == 0
-	it.cleansUp, it.parks = x.cleanup.failure != nil, x.steps != nil || len(x.repairs) > 0
+	it.checksEnd = req.LostEnd != nil && x.activities <= 0 && len(x.children) == 0
+	it.cleansUp = x.cleanup.failure != nil
 	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
 		case err != nil:
@@ -159,8 +159,8 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 			return history.Episode{}, err
 		}
 	}
-	e.passUnknownOn(x, episode)
-	if end := episode.Completion(); x.steps != nil || !byCode && req.FormatLevel >= history.EditionLevel {
+	x.passUnknownOn(episode)
+	if end := episode.Completion(); x.steps != nil || !byCode {
 		x.events.report(&episode, byCode && (end == nil || end.Failure == nil || !end.Failure.IsSDKMismatch()))
 	}
 	if episode.Completion() != nil || episode.Empty(req.Arrived) {
@@ -192,7 +192,7 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 	head.orchestratorRequest(req.Key, req.Worker)
 	x.cleanup.followsEdition = req.Origin.FollowsEdition
 	x.offerEdition(&head)
-	x.listRepairs(&head, req)
+	x.listRepairs(&head)
 	request, past := head.data, x.past
 	if err := x.addAll(req.Arrived); err != nil {
 		return nil, err

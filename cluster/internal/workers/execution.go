@@ -42,7 +42,7 @@ type execution struct {
 	isChild bool
 	unknown map[int32]bool // the actions that have failed with an unknown outcome
 
-	steps   *tasktags.Steps // nil before edition 2
+	steps   *tasktags.Steps // nil unless the code can clean up
 	cleanup cleanup
 	held    map[int32]*heldOutcome // by call
 	graces  map[int32]grace        // by timer
@@ -60,7 +60,7 @@ type position struct {
 	Section      section           // the newest one
 	Tags         map[string]string `msgpack:",omitempty"`
 	LargestEvent int               // in bytes
-	// Cut is set if the answer decides nothing; see lostends.go. It needs format level 7.
+	// Cut is set if the answer decides nothing; see lostends.go.
 	Cut bool `msgpack:",omitempty"`
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -38,11 +37,6 @@ type noWorkerError string
 
 func (e noWorkerError) Error() string { return string(e) }
 func (e noWorkerError) Unwrap() error { return leader.ErrUnbound }
-
-// IsReason reports whether the reason of a parked instance is the text of a [noWorkerError].
-//
-// Deprecated: Use the Code of a [history.Cause].
-func IsReason(text string) bool { return reason.Read(reason.Unbound, text).Code.OfWorkers() }
 
 // Query implements [leader.Executor].
 func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {

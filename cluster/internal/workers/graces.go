@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/tasktags"
 )
 
-// In edition 2, an undo begins only when no function of its step runs any more, or after a grace. Otherwise a refund
+// An undo begins only when no function of its step runs any more, or after a grace. Otherwise a refund
 // could overtake the charge that has timed out. A failure is held back from the code for that long. A success is not,
 // because it would lose races; the undo itself waits instead.
 
@@ -37,7 +37,7 @@ type grace struct {
 	until time.Time
 }
 
-// addOrHold is [execution.add] for edition 2.
+// addOrHold is [execution.add] for code that can clean up.
 func (x *execution) addOrHold(e history.Event) error {
 	if id, ok := history.OutcomeOf(e.Body); ok && x.steps.Open[id] != nil {
 		return x.hold(e, x.steps.Open[id])

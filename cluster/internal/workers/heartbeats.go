@@ -55,7 +55,7 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 		return limit
 	}
 	nodes := p.directory.otherNodes(t.Hub)
-	if p.HasWitnesses(t.Hub) { // this node is none if it has restarted
+	if p.HasWitnesses() { // this node is none if it has restarted
 		nodes = slices.DeleteFunc(slices.Collect(maps.Keys(p.cfg.Processes())), func(node peer.NodeID) bool { return node == p.cfg.Self })
 	}
 	limits := make(chan time.Duration, len(nodes))
@@ -83,7 +83,7 @@ func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, 
 	defer p.mu.Unlock()
 	leases := func(id int32) []*lease { return p.byKey[itemKey{t.Hub, history.ActivityWork, t.Instance, id}] }
 	for _, le := range slices.Concat(leases(t.TaskID), leases(uniqueTaskID(t.Execution, t.TaskID))) {
-		if id := le.activity.Attempt; id.Fence != t.Fence || id.Execution != t.Execution || !p.minds(le) {
+		if id := le.activity.Attempt; id.Fence != t.Fence || id.Execution != t.Execution || !le.mayAct() {
 			continue
 		}
 		if le.renewed = time.Now(); !le.wanted() { // it only keeps the grace of a worker that stops

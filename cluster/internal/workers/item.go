@@ -34,9 +34,8 @@ type item struct {
 
 	// activity stands in for Request. It is encoded when it leaves, because that may take long.
 	activity *leader.ActivityTask
-	// cleansUp is set once the code is told of a cancellation. parks is set if a mismatch parks the run in any hub,
-	// as with an edition or a [repairRecord]. They are not sent.
-	cleansUp, parks bool
+	// cleansUp is set once the code is told of a cancellation. It is not sent.
+	cleansUp bool
 	// run is what the guard is told if a worker ends with the item. It does not travel.
 	run crashes.Run
 	// mayPark is set for an episode with a history, unless an operator lets it fail. It is not sent.
@@ -61,7 +60,7 @@ type reply struct {
 	Encoded []byte `msgpack:",omitempty"`
 	// Refusal says why the worker has not done it.
 	Refusal string `msgpack:",omitempty"`
-	// Why is the same as data. Nodes of release 0.4 send none.
+	// Why is the same as data. It is set with Refusal.
 	Why *reason.Reason `msgpack:",omitempty"`
 	// Gone is set with a refusal if the worker may have been running the item when it went away.
 	Gone bool `msgpack:",omitempty"`
@@ -82,16 +81,8 @@ func (r reply) asLeft() reply {
 	return r
 }
 
-// why returns the reason of a refusal.
-func (r reply) why() reason.Reason {
-	if r.Why == nil {
-		return reason.Read(reason.Unbound, r.Refusal)
-	}
-	return *r.Why
-}
-
 // err returns the error that parks an instance after a refusal.
-func (r reply) err() error { return r.why().Mark(noWorkerError(r.Refusal)) }
+func (r reply) err() error { return r.Why.Mark(noWorkerError(r.Refusal)) }
 
 // Numbers of fields in the protocol.
 const (

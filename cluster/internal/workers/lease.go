@@ -75,7 +75,7 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		go p.end(le, l.refusal("is connected to a node that stops"))
 		return le
 	}
-	if it.Work.Kind == history.EntityWork || it.activity != nil && !p.watchesRuns && p.HasWitnesses(it.Work.Hub) {
+	if it.Work.Kind == history.EntityWork || it.activity != nil && !p.watchesRuns && p.HasWitnesses() {
 		p.watchRuns()
 	}
 	l.queue = append(l.queue, le)

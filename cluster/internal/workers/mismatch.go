@@ -14,17 +14,13 @@ type mismatchError string
 func (e mismatchError) Error() string { return string(e) }
 func (e mismatchError) Unwrap() error { return leader.ErrMismatch }
 
-// mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history and
-// the task hub parks such instances.
+// mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history.
 func (s *search) mismatchIn(c *candidate, r reply) error {
 	if s.item.mayPark && s.item.cleansUp && r.answer != nil && !statesEdition(r.episode.CustomStatus) {
-		return mismatchError(fmt.Sprintf("the run is canceled, but the code of worker %s has no edition, and cannot clean up", c.Name))
+		return mismatchError(fmt.Sprintf("the run is canceled, but the code of worker %s cannot clean up", c.Name))
 	}
 	failure := r.mismatch()
 	if !s.item.mayPark || failure == nil {
-		return nil
-	}
-	if hub := s.executor.cfg.settingsOf(s.item.Work.Hub); !hub.ParkNondeterministic && hub.Edition < 2 && !s.item.parks {
 		return nil
 	}
 	return mismatchError(fmt.Sprintf("the code of worker %s does not fit the history: %s", c.Name, briefMismatch(failure.Message)))

@@ -42,14 +42,14 @@ func (x *execution) showOutcome(decision int32, isChild bool, f *history.Failure
 }
 
 // passUnknownOn marks the failure of a child that has a step with an unknown outcome. SDKs drop the mark when the code
-// passes an error on, so the server cannot tell which error has ended the child. It needs edition 2, of the run or its hub.
-func (e *Executor) passUnknownOn(x *execution, episode history.Episode) {
+// passes an error on, so the server cannot tell which error has ended the child.
+func (x *execution) passUnknownOn(episode history.Episode) {
 	end := episode.Completion()
 	if end == nil || end.Failure == nil || !x.isChild {
 		return
 	}
 	cutOff := end.Status == history.Canceled && x.activities+len(x.children) > 0
 	if cutOff || len(x.unknown)+len(episode.ToCheck) > 0 {
-		end.Failure.MayHaveActed = end.Failure.MayHaveActed || x.steps != nil || e.cfg.settingsOf(x.key.Hub).Edition >= 2
+		end.Failure.MayHaveActed = true
 	}
 }

@@ -201,7 +201,7 @@ func (p *Pool) publish() {
 	room := maxFinishingBytes
 	for _, l := range p.disconnected {
 		r.OfDisconnected[l.Hub] += len(l.places[history.ActivityWork])
-		if bytes := len(l.Name) + l.filterBytes; l.finishing() && bytes <= room && p.cfg.TellsSilence != nil && p.cfg.TellsSilence() {
+		if bytes := len(l.Name) + l.filterBytes; l.finishing() && bytes <= room {
 			r.Finishing, room = append(r.Finishing, finishingWorker{l.Hub, l.Name, l.Filter}), room-bytes
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A wrapper that repairs faults of its SDK numbers them, and states those of a turn in its custom status. Later work
@@ -19,8 +18,8 @@ func repairRecord(faults [2]uint32) *history.PatchApplied {
 }
 
 // listRepairs adds the property to a request. Without it, a worker knows that the server cannot record a repair.
-func (x *execution) listRepairs(head *encoder, req *leader.EpisodeRequest) {
-	if req.FormatLevel >= history.EditionLevel && x.steps == nil {
+func (x *execution) listRepairs(head *encoder) {
+	if x.steps == nil {
 		head.property("reprise.repaired", strings.Join(x.repairs, ","))
 	}
 }

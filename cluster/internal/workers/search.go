@@ -112,7 +112,7 @@ func (s *search) replied(c *candidate, r reply) {
 		s.overdue--
 	}
 	s.executor.directory.ended(c, s.item, r, overdue)
-	if r.Refusal != "" && r.why() == reason.WorkerBusy.With(c.Name) {
+	if r.Why != nil && *r.Why == reason.WorkerBusy.With(c.Name) {
 		s.full, r = true, reply{}
 	}
 	if err := s.mismatchIn(c, r); err != nil { // another worker may have the old code
@@ -192,7 +192,7 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	began := time.Now()
 	r, err := call[reply](whileAlive, e.cfg, peer.NodeID(c.Node), methodRun, req, longestRun)
 	if err != nil && req.Item.mayAct() { // the worker may have the operations
-		grace := e.cfg.graceIn(req.Item.Work.Hub)
+		grace := e.pool.Grace()
 		if time.Since(began) < slowOperations { // the node may have been gone before
 			grace = 0
 		}

@@ -55,7 +55,7 @@ func (p *Pool) judgeSilence(l *link, overdue []*lease, now time.Time) (changed b
 		s := &l.silence[kind]
 		hasItems := len(l.places[kind]) > 0
 		s.lasts = s.lasts && (hasItems || !s.told) // a new stream may not have its first item yet
-		if tell := s.lasts && hasItems && p.cfg.TellsSilence != nil && p.cfg.TellsSilence(); tell != s.told {
+		if tell := s.lasts && hasItems; tell != s.told {
 			s.told, changed = tell, true
 		}
 	}

@@ -14,13 +14,10 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// readsTags reports whether the tags of an execution's activities set their options. Its first episode decides that,
-// so no upgrade changes what a running execution does.
+// readsTags reports whether the tags of an execution's activities set their options. They do unless it began below
+// format level 6, so that no upgrade changes what a running execution does.
 func readsTags(req *leader.EpisodeRequest) bool {
-	if req.Worker != nil {
-		return req.Worker.ReadsTags
-	}
-	return req.FormatLevel >= history.EffectsLevel
+	return req.Worker == nil || req.Worker.ReadsTags
 }
 
 // setOptions gives the activities that a worker has decided on the options that their tags ask for.

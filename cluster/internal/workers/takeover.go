@@ -66,7 +66,7 @@ func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *leade
 		return r, ctx.Err()
 	}
 	fits := func(n int, digest uint64) bool { return n > 0 && n <= it.Operations && digest == digestOf(req, n) }
-	if answer := e.awaitHolders(ctx, nodes, it, e.cfg.graceIn(it.Work.Hub), fits); answer != nil {
+	if answer := e.awaitHolders(ctx, nodes, it, e.pool.Grace(), fits); answer != nil {
 		r.answer, err = decodeAnswer(history.EntityWork, answer)
 		return r, err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// An SDK keeps external events to itself until the code asks for them. In edition 2, a wrapper names those that the code
+// An SDK keeps external events to itself until the code asks for them. A wrapper names those that the code
 // has not read, so that they move on to the next run or are listed, as with code in Go.
 
 // raisedEvents are the external events in the history of an execution.

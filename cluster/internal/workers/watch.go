@@ -12,7 +12,7 @@ import (
 )
 
 // A worker that stops closes its stream first, and then answers what it has. Most items get stopGrace for that.
-// An activity or operation gets [Config].ActivityGrace, and at least lastWorkerGrace while no other worker could run it.
+// An activity or operation gets [Pool.Grace], and at least lastWorkerGrace while no other worker could run it.
 const (
 	stopGrace       = time.Second
 	lastWorkerGrace = 30 * time.Second
@@ -49,12 +49,6 @@ func (p *Pool) awaits(le *lease) bool {
 	return p.cfg.Ctx.Err() == nil && le.sent && !le.refused && le.mayAct() && (le.activity == nil || le.wanted())
 }
 
-// minds reports whether the end of an item is worth a grace. The next leader wants the answer to operations. In
-// edition 2, the outcome of an attempt is held back until its function has returned. Call with mu held.
-func (p *Pool) minds(le *lease) bool {
-	return le.mayAct() && (le.activity == nil || le.wanted() || p.cfg.settingsOf(le.Work.Hub).Edition >= 2)
-}
-
 // replyOfDisconnected returns the reply for an item whose worker has disconnected.
 func (p *Pool) replyOfDisconnected(le *lease) reply {
 	p.mu.Lock()
@@ -79,10 +73,21 @@ func (p *Pool) grace(le *lease) time.Duration {
 	switch {
 	case !le.sent, le.Work.Kind == history.OrchestratorWork && othersWantIt && !le.link.omitsTokens:
 		return 0
-	case !p.minds(le):
+	case !le.mayAct():
 		return stopGrace
 	case othersWantIt:
-		return p.cfg.graceIn(le.Work.Hub)
+		return p.Grace()
+	}
+	return p.LongestGrace()
+}
+
+// Grace returns how long a worker may still answer for an activity or operation after it has disconnected. An attempt
+// that is not wanted any more gets it, too: its outcome is held back until its function has returned.
+//
+// Each worker gets as long as the last one. Not so in development, where a new worker replaces a killed one.
+func (p *Pool) Grace() time.Duration {
+	if p.cfg.Dev {
+		return p.cfg.ActivityGrace
 	}
 	return p.LongestGrace()
 }

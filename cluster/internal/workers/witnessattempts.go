@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// In edition 2, slow attempts of activities have witnesses, too. If the node of an attempt is gone, its worker gets the
+// Slow attempts of activities have witnesses, too. If the node of an attempt is gone, its worker gets the
 // grace of one that has disconnected, and each heartbeat renews that. A leader finds the attempt in its search (package
 // activities), and a witness brings it the result.
 
@@ -35,26 +35,24 @@ type witnessedAttempt struct {
 	beat    time.Time // its last heartbeat
 }
 
-// HasWitnesses reports whether the slow attempts of a task hub outlive their node.
-func (p *Pool) HasWitnesses(hub history.TaskHub) bool {
-	return !p.cfg.Dev && p.cfg.settingsOf(hub).Edition >= 2
-}
+// HasWitnesses reports whether slow attempts outlive their node.
+func (p *Pool) HasWitnesses() bool { return !p.cfg.Dev }
 
 // leavesToWitnesses reports whether this node stops, and has waited for its activities. It may not get another
 // result recorded.
-func (p *Pool) leavesToWitnesses(hub history.TaskHub) bool {
+func (p *Pool) leavesToWitnesses() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.closing && p.HasWitnesses(hub)
+	return p.closing && p.HasWitnesses()
 }
 
 // listSlowAttempts reports whether the list has changed. Call with mu held.
 func (p *Pool) listSlowAttempts() bool {
+	if !p.HasWitnesses() {
+		return false
+	}
 	var slow []*lease
 	for _, l := range p.allLinks() {
-		if !p.HasWitnesses(l.Hub) {
-			continue
-		}
 		for le := range l.activitiesInOrder {
 			if !le.wanted() {
 				continue
@@ -68,7 +66,7 @@ func (p *Pool) listSlowAttempts() bool {
 	before := p.slowAttempts
 	p.slowAttempts = nil
 	for _, le := range slow[:min(len(slow), maxSlowRuns)] {
-		a := slowAttempt{Token: le.token, Attempt: le.activity.Attempt, Ran: time.Since(le.began), Grace: p.cfg.graceIn(le.Work.Hub)}
+		a := slowAttempt{Token: le.token, Attempt: le.activity.Attempt, Ran: time.Since(le.began), Grace: p.Grace()}
 		if le.withdrawal != nil {
 			a.Left = max(time.Until(le.deadline), 1)
 		}

@@ -27,11 +27,11 @@ type Config struct {
 	// long for an attempt without a timeout of its own.
 	StepTimeout, ActivityTimeout time.Duration
 	// Dev turns the timeouts of attempts off: the node cannot tell a slow activity from one at a breakpoint.
-	// Edition 2 does not prolong ActivityGrace then.
 	Dev bool
 	// OperationTimeout is the same for each operation of an entity. 0: ten minutes, or as long as a worker keeps an episode.
 	OperationTimeout time.Duration
 	// ActivityGrace is how long a worker may still answer for an activity or operation after it has disconnected.
+	// Without Dev, a worker gets at least 30 seconds; see [Pool.Grace].
 	ActivityGrace time.Duration
 	// Processes returns the nodes that are alive, including this one, each with the number of its process.
 	Processes func() map[peer.NodeID]uint64
@@ -47,18 +47,13 @@ type Config struct {
 	GoSides func() []history.Worker
 	// GoWorkerOf returns the Go worker of this node that has an attempt or a step, or nil. It may be nil.
 	GoWorkerOf func(hub history.TaskHub, kind history.WorkKind, id history.InstanceID, task int32) *history.Worker
-	// Hub returns the settings of a task hub. It may be nil.
-	Hub func(history.TaskHub) history.HubSettings
-	// TellsSilence reports whether the format level lets a roster name silent and finishing workers. It may be nil.
-	TellsSilence func() bool
 	// Changed is called after workers have come or gone on any node.
 	Changed func()
 	// Retry is called when instances that no worker took should be tried again.
 	Retry func()
 	// Room is called when a worker on this node may have room, after [Pool.TakeActivity] has found none.
 	Room func()
-	// TakeResult gets the result of an attempt of another node, and reports whether it will reach its leader. It is
-	// needed if Hub returns edition 2.
+	// TakeResult gets the result of an attempt of another node, and reports whether it will reach its leader.
 	TakeResult func(leader.ActivityResult) bool
 	// Guard holds episodes and operations that end one worker after the other. It may be nil.
 	Guard *crashes.Guard
@@ -80,11 +75,10 @@ const (
 	methodRun      = peer.Method("workers/run")
 	methodAnswer   = peer.Method("workers/answer")
 	methodPast     = peer.Method("workers/past")
-	// Nodes before release 0.5 do not have these.
-	methodHeld    = peer.Method("workers/held")
-	methodHolder  = peer.Method("workers/holder")
-	methodRefused = peer.Method("workers/refused")
-	methodRenew   = peer.Method("workers/renew")
+	methodHeld     = peer.Method("workers/held")
+	methodHolder   = peer.Method("workers/holder")
+	methodRefused  = peer.Method("workers/refused")
+	methodRenew    = peer.Method("workers/renew")
 )
 
 // callPatience is how long a call to another node may take if it waits for no worker.

@@ -39,7 +39,7 @@ type Worker struct {
 	// LosesEarlyEnd answers with no action if the code ends before a step that the history has. Python's SDK does that:
 	// the step takes the end off the list of actions, and an error after the end is ignored.
 	LosesEarlyEnd bool
-	// Edition is stated in each turn, unless it is 0.
+	// Edition is stated in each turn as "reprise.edition", unless it is 0. With 2, the worker says that it can clean up.
 	Edition int
 	// Failed gets the error of each call that failed, from any goroutine. The worker continues.
 	Failed func(error)
