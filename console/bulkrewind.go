@@ -38,7 +38,7 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 		t.add(planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}, parked: n.Parked})
 	}
 	p.sayIf(total > maxCheckedRewinds, "The numbers below are those of the newest %s.", number(n.Checked))
-	for _, d := range change.Guard.With().Decisions {
+	for _, d := range change.Guard.Decisions {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("“%s”: %s", d.Step, choiceTexts[d.Choice].effect))
 	}
 	if decides(change.Action, f) {
@@ -52,16 +52,12 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
 		p.sayIf(o != history.ObjectionUndone, "Refused for %s: %s", count(n.Objections[o], "instance"), objectionText(o))
 	}
-	if change.Guard == nil && (n.Unguarded > 0 || total > maxCheckedRewinds) {
-		p.offerGuard(v)
-	}
 	if n.Undone > 0 || total > maxCheckedRewinds {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("A saga has undone steps in %s of them. The rewind is refused for %s of these. %s",
 			number(n.Undone), number(n.Refused), p.offerUndone(v, change.Undone, true)))
 	}
 	p.sayIf(change.Undone.AllowsRepeats(), "Repeats are allowed, so a step that has had its effect may have it again.")
 	if n.NeedRepeats > 0 {
-		p.sayIf(n.Objected == 0, "A step might act twice in %s, so these are left out.", count(n.NeedRepeats, "instance"))
 		p.offerRepeats(v, change.Undone)
 	}
 	return nil

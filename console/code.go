@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -19,10 +18,14 @@ type code struct {
 	now                  // with the troubles of code only
 	Nodes                []client.Node
 	Workers              []history.Worker // of the Durable Task protocol
-	HubEdition           int
 	Releases             []*fleet.Release
 	Orchestrators        []binding
 	Activities, Entities []binding
+}
+
+// HasOldRules reports whether any open run has old rules.
+func (c code) HasOldRules() bool {
+	return slices.ContainsFunc(c.Orchestrators, func(b binding) bool { return b.OldRules() > 0 })
 }
 
 // binding is a function, the nodes that have it, and the instances that need it.
@@ -46,12 +49,7 @@ func loadCode(ctx context.Context, v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	hub, err := v.client.TaskHub(ctx)
-	if err != nil && !errors.Is(err, client.ErrRefused) { // the cluster is too old for settings
-		return nil, err
-	}
 	c := code{
-		HubEdition:    hub.Settings.Edition,
 		Nodes:         cluster.Nodes,
 		Orchestrators: bindings(cluster.Nodes, uses, func(n client.Node) []string { return n.Orchestrations }),
 		Activities:    bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Activities }),

@@ -22,7 +22,7 @@ var choiceTexts = map[history.Choice]struct{ button, effect string }{
 	history.Ignore:      {"Go on, even if it acts twice", "What it has done stays done. It acts a second time if the code asks for it with another input. The failed and new steps that wait for it then run. If it has replaced one of them, that work is done twice."},
 }
 
-// rewindGuard reads the guard of a rewind; nil if there is none. Each choice is a parameter with the names of steps.
+// rewindGuard reads the point and the decisions of a rewind. Each choice is a parameter with the names of steps.
 func (v *visit) rewindGuard() *history.Guard {
 	g := &history.Guard{From: v.Get("from")}
 	for _, c := range history.Choices() {
@@ -30,13 +30,10 @@ func (v *visit) rewindGuard() *history.Guard {
 			g.Decisions = append(g.Decisions, history.Decision{Choice: c, Step: step})
 		}
 	}
-	if g.From == "" && len(g.Decisions) == 0 && v.Get("guarded") == "" {
-		return nil
-	}
 	return g
 }
 
-// withDecisions returns the URL of this dialog with other decisions. It stays guarded without any.
+// withDecisions returns the URL of this dialog with other decisions.
 func (v *visit) withDecisions(all []history.Decision) string {
 	query := maps.Clone(v.query)
 	for _, c := range history.Choices() {
@@ -45,7 +42,7 @@ func (v *visit) withDecisions(all []history.Decision) string {
 	for _, d := range all {
 		query.Add(string(d.Choice), d.Step)
 	}
-	return v.url(v.name, query, "guarded", "yes")
+	return v.url(v.name, query)
 }
 
 // rewindDialog returns the visit of the dialog that rewinds an instance, to make links with.
@@ -61,9 +58,9 @@ type decided struct {
 }
 
 func (v *visit) decided(unused []history.Decision) (all []decided) {
-	g := v.rewindGuard().With()
+	g := v.rewindGuard()
 	if g.From != "" {
-		all = append(all, decided{Step: "Step " + g.From, link: link{"Rewind from here", v.With("from", "", "guarded", "yes")}})
+		all = append(all, decided{Step: "Step " + g.From, link: link{"Rewind from here", v.With("from", "")}})
 	}
 	for i, d := range g.Decisions {
 		text, others := choiceTexts[d.Choice], slices.Concat(g.Decisions[:i], g.Decisions[i+1:])

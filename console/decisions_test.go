@@ -35,7 +35,7 @@ func withPayouts(t *testing.T, test func(s *site, paid *atomic.Int32)) {
 		})
 		reprise.Bind(r, pay, func(context.Context, string) (string, error) { return fmt.Sprint(paid.Add(1)), nil })
 		reprise.Bind(r, order, func(o *reprise.Orchestration, _ string) (string, error) {
-			reprise.Select(o, goOn.Receive(o), o.Timer(time.Second))
+			_, _ = reprise.Race(o, goOn.Receive(o), o.Timer(time.Second))
 			amount, err := price.Call(o, "")
 			if err != nil {
 				amount = "0"
@@ -73,7 +73,7 @@ const payout = "instance?hub=shop&id=a"
 
 func TestDecide(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
-		s.confirm(s.dialog(s.clickOn(payout, "Rewind…", "Rewind with a guard"), "unless the code asks for it again"), ">Parked<")
+		s.confirm(s.dialog(s.clickOn(payout, "Rewind…"), "unless the code asks for it again"), ">Parked<")
 		s.dialog(s.clickOn(payout, "Go on, even if it acts twice", "Take back"), "Choose a decision")
 		s.expect(s.ask(payout, nil), http.StatusOK, "the code has not asked for it again")
 		early := s.dialog(s.clickOn(payout, "Go on, even if it acts twice"), `class="danger"`)
@@ -91,7 +91,7 @@ func TestDecide(t *testing.T) {
 
 func TestDecideForMany(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
-		s.confirm(s.dialog(s.clickOn("instances?hub=shop&status=failed", "Rewind…", "Rewind with a guard", "Let it run again"), "2 instances may stop"), "2 done")
+		s.confirm(s.dialog(s.clickOn("instances?hub=shop&status=failed", "Rewind…", "Let it run again"), "2 instances may stop"), "2 done")
 		s.dialog(s.clickOn("?hub=shop", "Decide all"), "asks with another input")
 		s.confirm(s.dialog(s.clickOn("instances?hub=shop&waits-for=decision", "Decide…", "Go on, even if it acts twice"), "a second time"), "Decide: 2 instances")
 		if s.expect(s.ask(payout, nil), http.StatusOK, ">Completed<"); paid.Load() != 2 {
@@ -114,7 +114,7 @@ func TestRewindFromAStep(t *testing.T) {
 
 func TestRewindAChildAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (string, error) {
 			if in != "" {
 				return "", errors.New(in)

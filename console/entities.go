@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -26,9 +25,7 @@ func loadEntities(ctx context.Context, v *visit) (_ any, err error) {
 		return l, err
 	}
 	hub, err := v.client.TaskHub(ctx)
-	if l.Stay = hub.Settings.Retain.Entities; errors.Is(err, client.ErrRefused) { // the cluster is too old for settings
-		return l, nil
-	}
+	l.Stay = hub.Settings.Retain.Entities
 	return l, err
 }
 

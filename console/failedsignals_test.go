@@ -40,7 +40,7 @@ func TestFailedSignalsAndCalls(t *testing.T) {
 
 func TestDroppedEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, order, func(o *reprise.Orchestration, to string) (string, error) {
 			return "", goOn.Send(o, history.InstanceID(to), "<blink>")
 		})

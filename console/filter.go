@@ -46,7 +46,7 @@ func parseFilter(query url.Values) (f client.Filter, err error) {
 		if err != nil {
 			return f, inputError{err}
 		}
-		f.WaitsFor = wait.String() // older nodes know only this spelling
+		f.WaitsFor = wait.String()
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(query.Get("status"), ",", " ")) {
 		status, err := history.ParseStatus(text)

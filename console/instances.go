@@ -52,12 +52,7 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 		return nil, err
 	}
 	l.Statuses, l.Total = statusCounts(counts)
-	err = l.readRows(ctx, v)
-	if !l.Filtered && errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
-		l.Filter.TopLevel = false
-		err = l.readRows(ctx, v)
-	}
-	if err != nil {
+	if err := l.readRows(ctx, v); err != nil {
 		return nil, err
 	}
 	if err := v.findParents(ctx, l.Instances); err != nil {

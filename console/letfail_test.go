@@ -27,7 +27,7 @@ func TestLetFail(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := reprise.NewRegistry(reprise.ParkOnPanic())
+	r := reprise.NewRegistry()
 	reprise.Bind(r, order, func(*reprise.Orchestration, string) (string, error) { panic(evil) })
 	node, err := embedded.Start(ctx, cluster.Config{Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 1, Logger: slog.New(slog.DiscardHandler)}, r)
 	must(err)

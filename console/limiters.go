@@ -15,15 +15,11 @@ import (
 
 // limiters answers: which limiters hold activities back?
 type limiters struct {
-	Limiters    []flowview.ListedLimiter
-	Unsupported bool // the node is too old
+	Limiters []flowview.ListedLimiter
 }
 
 func loadLimiters(ctx context.Context, v *visit) (any, error) {
 	all, err := v.client.Limiters().List(ctx)
-	if errors.Is(err, client.ErrNotSupported) {
-		return limiters{Unsupported: true}, nil
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,11 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
@@ -19,6 +21,8 @@ type now struct {
 	Total     int64
 	// GoWorkers says which are connected; empty if none is.
 	GoWorkers string
+	// Upgrading is set while the cluster has the format level of the previous release. That is no trouble.
+	Upgrading bool
 	// OtherHubs have instances, while this task hub has none.
 	OtherHubs []client.TaskHub
 }
@@ -37,13 +41,19 @@ func newNow(overview history.Overview) now {
 }
 
 func loadNow(ctx context.Context, v *visit) (any, error) {
+	var upgrading bool
+	var clusterErr error
+	var asking sync.WaitGroup // both calls wait for a node that hangs
+	asking.Go(func() { upgrading, clusterErr = isUpgrading(ctx, v.client) })
 	overview, err := v.client.Overview(ctx)
+	asking.Wait()
 	n := newNow(overview)
-	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil {
-		return n, err
+	n.Upgrading = upgrading
+	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil || clusterErr != nil {
+		return n, cmp.Or(err, clusterErr)
 	}
 	workers, err := v.client.Workers(ctx)
-	if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
+	if err != nil {
 		return n, err
 	}
 	if n.GoWorkers = fleet.Summary(workers); n.Total > 0 {
@@ -56,6 +66,15 @@ func loadNow(ctx context.Context, v *visit) (any, error) {
 	hubs = slices.DeleteFunc(hubs, func(h client.TaskHub) bool { return h.Open+h.Ended == 0 })
 	n.OtherHubs = hubs[:min(len(hubs), pageRows)]
 	return n, err
+}
+
+// isUpgrading is [now].Upgrading. It is false for a visitor who may not describe the cluster.
+func isUpgrading(ctx context.Context, c *client.Client) (bool, error) {
+	cluster, err := c.Cluster(ctx)
+	if errors.Is(err, client.ErrDenied) {
+		return false, nil
+	}
+	return err == nil && cluster.FormatLevel < history.NewestLevel, err
 }
 
 // statusCounts returns all statuses, also those without instances, so that none moves on the page.

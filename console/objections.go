@@ -21,7 +21,6 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionCanceled:    "A run that was canceled would forget that, and do the rest of its work. Allow repeats only if you want that.",
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
 	history.ObjectionStreams:     "Streams would get some of their items again.",
-	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
 	history.ObjectionParent:      "An orchestration above this one may have replaced it, or still may. Look at that one first.",
 	history.ObjectionNoResult:    "A step has no result to keep, and would run again. Keep its failure instead.",
 	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since.",
@@ -30,7 +29,6 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionOverlap:     "Another run of its schedule has not ended. Try again when it has.",
 	history.ObjectionLaterRun:    "Another run of its schedule has completed since, and may have done its work. Check that before you allow repeats. If this run uses the last result, restart it instead.",
 	history.ObjectionFrom:        "The run cannot go back to the chosen step. Choose one failed step or expired wait.",
-	history.ObjectionOldWorker:   "A Go worker of release 0.5 could not guard this rewind. Upgrade the workers first.",
 }
 
 // objectionText returns the code itself for an objection of a later release.

@@ -3,26 +3,20 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/flowview"
 )
 
 // queues answers: which queues hold runs back?
 type queues struct {
-	Queues      []history.QueueState
-	Unsupported bool // the node is too old
+	Queues []history.QueueState
 }
 
 func loadQueues(ctx context.Context, v *visit) (any, error) {
 	all, err := v.client.Queues().List(ctx)
-	if errors.Is(err, client.ErrNotSupported) {
-		return queues{Unsupported: true}, nil
-	}
 	return queues{Queues: all}, err
 }
 

@@ -58,7 +58,7 @@ func planWithdrawal(ctx context.Context, v *visit) *plan {
 	p := &plan{Verb: "Withdraw", Subject: "A release of Go workers", Back: v.To("releases"), Fields: []field{{"release", "Release", "v2"}}}
 	p.Consequences = []string{
 		"Its workers get no more work, even after a restart. Running attempts may finish.",
-		"Its runs of edition 2 wait until you move them. Those of earlier editions move at once.",
+		"Its runs wait until you move them. Runs that began under old rules move at once.",
 		"A call that moves keeps its input, so that must mean the same to the other releases.",
 	}
 	change := v.client.WithdrawRelease

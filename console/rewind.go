@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -13,25 +12,22 @@ import (
 
 // rewindView is what the dialog of a rewind has besides the parts of all dialogs.
 type rewindView struct {
-	Table   *planTable // nil: the cluster has given no plan
+	Table   *planTable // nil: the preview has no plan
 	Decided []decided
 	Options []option
 }
 
 // showRewind completes the dialog for one instance from its preview.
-func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) error {
-	found := cmp.Or(p.Plan, &history.Plan{Stage: history.PlanProposed}) // a leader of release 0.5 makes none
+func (p *plan) showRewind(v *visit, change history.Change) {
+	found := cmp.Or(p.Plan, &history.Plan{Stage: history.PlanProposed}) // a refusal may have none
 	p.Refusal, p.Rewind.Decided = refusalOf(p.Preview), v.decided(found.Unused)
 	if p.Plan != nil {
-		p.Rewind.Table, p.RunsAgain, p.MoreRunAgain = tableOf(v, found), nil, 0
+		p.Rewind.Table = tableOf(v, found)
 	}
 	if found.Stage != history.PlanProposed {
 		p.Seen += fingerprint(p.Rewind.Table)
 		p.askForDecision()
-		return nil
-	}
-	if p.Plan != nil && !found.Guarded {
-		p.offerGuard(v)
+		return
 	}
 	above := rewindways.Above(found)
 	if above != nil {
@@ -44,24 +40,13 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 		}
 		p.offerUndone(v, change.Undone, !keepOnly)
 	}
-	needsRepeats := slices.ContainsFunc(found.Objections, history.Objection.Overrulable)
-	if p.Plan == nil && p.Refusal != "" {
-		allowed := change
-		allowed.Undone = change.Undone.AllowRepeats()
-		other, err := v.client.Preview(ctx, v.id(), allowed)
-		if err != nil {
-			return err
-		}
-		needsRepeats = other.Refusal == ""
-	}
-	if needsRepeats {
+	if slices.ContainsFunc(found.Objections, history.Objection.Overrulable) {
 		p.offerRepeats(v, change.Undone)
 	}
 	if above != nil {
 		alone := change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
 		p.offer("Rewind it alone", v.withDecisions(alone.Decisions), rewindways.AloneText+".")
 	}
-	return nil
 }
 
 // fingerprint changes if a run parks at other steps or inputs than those about which a person has decided.
@@ -82,10 +67,6 @@ func (p *plan) askForDecision() {
 
 func (p *plan) offer(button, url, effect string) {
 	p.Rewind.Options = append(p.Rewind.Options, option{link{button, url}, effect})
-}
-
-func (p *plan) offerGuard(v *visit) {
-	p.offer("Rewind with a guard", v.With("guarded", "yes"), "The run stops and asks you before it repeats or replaces a step that has acted.")
 }
 
 func (p *plan) offerRepeats(v *visit, chosen history.Undone) {

@@ -67,7 +67,7 @@ func start(ctx context.Context, v *visit) (string, error) {
 		}
 		return v.Of(id), startAndRaise(ctx, v.client.WithMessageID(form), name, v.data(), id, event, data, replace)
 	}
-	_, err := v.client.Start(ctx, name, v.data(), append(only(generated, client.UseExisting()), client.WithID(id))...)
+	_, err := v.client.Start(ctx, name, v.data(), append(only(generated, client.StartOnce(id)), client.WithID(id))...)
 	if errors.Is(err, client.ErrExists) {
 		err = badInput("nothing was started, because the instance %q exists already. Search for it, or choose another ID", id)
 	}
@@ -75,11 +75,7 @@ func start(ctx context.Context, v *visit) (string, error) {
 }
 
 func startAndRaise(ctx context.Context, c *client.Client, name string, input history.Payload, id history.InstanceID, event, text string, replace []string) error {
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	opts := append(only(cluster.FormatLevel >= history.EditionLevel, client.StartOnce(id)), client.WithID(id))
+	opts := []client.StartOption{client.StartOnce(id), client.WithID(id)}
 	for _, word := range replace {
 		status, err := history.ParseStatus(word)
 		if err != nil {
@@ -93,7 +89,7 @@ func startAndRaise(ctx context.Context, c *client.Client, name string, input his
 			return badInput("the data of the event is not JSON")
 		}
 	}
-	_, _, err = c.StartAndRaise(ctx, name, input, event, data, opts...)
+	_, _, err := c.StartAndRaise(ctx, name, input, event, data, opts...)
 	if errors.Is(err, client.ErrOtherOrchestrator) {
 		return inputError{err}
 	}

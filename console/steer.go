@@ -52,9 +52,6 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 	case action.Undone:
 		change.Undone, change.Guard = history.Undone(v.Get("undone")), v.rewindGuard()
 		p.Danger = change.Undone.AllowsRepeats() || v.query.Has(string(history.RunAgain)) || v.query.Has(string(history.Ignore))
-		if change.Guard != nil {
-			p.Verb += " with a guard"
-		}
 	}
 	return p, change
 }
@@ -76,7 +73,7 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
 	if err == nil && change.Action == history.Rewind {
-		err = p.showRewind(ctx, v, change)
+		p.showRewind(v, change)
 	}
 	return p, err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/timeline"
 )
@@ -85,9 +84,6 @@ func (s *chosenStep) offerRewind(ctx context.Context, v *visit) error {
 		return nil
 	}
 	p, err := v.client.Preview(ctx, v.id(), history.Change{Action: history.Rewind, Guard: &history.Guard{From: fmt.Sprint(s.Task)}})
-	if errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) || errors.Is(err, client.ErrNotSupported) { // the cluster is not upgraded yet
-		return nil
-	}
 	if p.Plan != nil && !slices.Contains(p.Plan.Objections, history.ObjectionFrom) {
 		s.Rewind = v.rewindDialog(v.id()).With("from", s.Task)
 	}

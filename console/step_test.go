@@ -49,7 +49,7 @@ func withApproval(t *testing.T, test func(*site)) {
 			})
 			_, _ = echo.Call(o, "<blink>")
 			_, _ = step.Call(o, "card 4242")
-			reprise.Select(o, goOn.SkipInvalid().Receive(o), o.Timer(24*time.Hour))
+			_, _ = reprise.Race(o, goOn.SkipInvalid().Receive(o), o.Timer(24*time.Hour))
 			return echo.Call(o, "bye")
 		})
 		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()
@@ -143,7 +143,7 @@ func TestAskTheCode(t *testing.T) {
 			t.Fatalf("the steps are %s", states)
 		}
 		s.expect(s.ask(links[3], nil), http.StatusOK, `id="step-result" tabindex="0">5<`)
-		s.expect(s.ask(approval+"&view=stack", nil), http.StatusOK, "The orchestrator waits in reprise.Select")
+		s.expect(s.ask(approval+"&view=stack", nil), http.StatusOK, "The orchestrator waits in reprise.Race")
 		s.expect(s.ask(approval+"&view=stack", nil), http.StatusOK, "step_test.go:")
 
 		mux := http.NewServeMux()

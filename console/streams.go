@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -22,15 +21,12 @@ type streamsPane struct {
 	Chosen string
 }
 
-// loadStreams returns nil if there are none, or if the cluster is too old to have any.
+// loadStreams returns nil if there are none.
 func loadStreams(ctx context.Context, v *visit) (*streamsPane, error) {
 	all, err := v.client.Streams(ctx, v.id())
 	if len(all) > 0 {
 		v.query.Set("stream", cmp.Or(v.Get("stream"), all[0].Name)) // a live page stays with it when others appear
 		return &streamsPane{all, v.Get("stream")}, nil
-	}
-	if errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) {
-		return nil, nil
 	}
 	return nil, err
 }

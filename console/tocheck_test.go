@@ -20,7 +20,7 @@ import (
 
 func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, step, func(context.Context, string) (string, error) { time.Sleep(time.Minute); return "", nil })
 		reprise.Bind(r, order, func(o *reprise.Orchestration, _ string) (string, error) {
 			_, err := reprise.Race(o, step.Start(o, ""), o.Timer(time.Second))

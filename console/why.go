@@ -18,7 +18,7 @@ type explanation struct {
 	Advice []why.Advice
 	// Remedy leads to the action that helps, if the console has one.
 	Remedy *link
-	// Plan has the steps that are not settled after a guarded rewind; nil if it waits for something else.
+	// Plan has the steps that are not settled after a rewind; nil if it waits for something else.
 	Plan *planTable
 }
 

@@ -190,7 +190,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 		return a.onEndsProcess(c)
 	case c.Withheld():
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
-	case c.Name != "": // it is unbound; older leaders send no state
+	case c.Name != "": // it is unbound
 		return []Advice{
 			a.seeWorkers(fmt.Sprintf("Start a worker that has the code of %s. The work then continues by itself", history.WorkOf("", c.Name, c.Version))),
 			{"Or, if your code runs inside the nodes, deploy it there. See which code they have", append(showCluster(), "-o", "json")},

@@ -13,37 +13,9 @@ type Facts struct {
 	Missing bool
 	Status  history.Status
 	Failure *history.Failure
-	// Preview says what a rewind of this orchestration, or of one below it, would do. If the cluster does not support
-	// a choice, that is a refusal. It may be nil; then the advice for a failure is a dry run.
+	// Preview says what a rewind of this orchestration, or of one below it, would do. It may be nil; then
+	// the advice for a failure is a dry run.
 	Preview func(history.InstanceID, history.Change) (history.Preview, error)
-	// Undone are the steps of a failed orchestration for which a rewind needs a choice.
-	//
-	// Deprecated: Set Preview.
-	Undone []history.UndoneStep
-	// Dated names the steps of a failed orchestration that a rewind might repeat, because the code has read the clock.
-	//
-	// Deprecated: Set Preview.
-	Dated []string
-	// Handled names its failed steps that a rewind would repeat, although later steps may depend on their failure.
-	//
-	// Deprecated: Set Preview.
-	Handled []string
-	// Unrepeatable names its activities with AtMostOnce that a rewind would repeat, although they may have acted.
-	//
-	// Deprecated: Set Preview.
-	Unrepeatable []string
-	// NeedsRepeats is set if a plain rewind is refused because work may be repeated, for these or other reasons.
-	//
-	// Deprecated: Set Preview.
-	NeedsRepeats bool
-	// MissingChild is a child that a rewind would start anew, although it may have run.
-	//
-	// Deprecated: Set Preview.
-	MissingChild history.InstanceID
-	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.
-	//
-	// Deprecated: Set Preview.
-	Displaced bool
 	// Canceling is set if its cancellation was requested.
 	Canceling bool
 	// Deadline is when it is canceled if it has not ended; zero: never.

@@ -17,7 +17,10 @@ func TestFullStreamNeedsOtherCodeAndARewind(t *testing.T) {
 }
 
 func TestRefusedRewindKeepsTheAdviceForTheCause(t *testing.T) {
-	a := atRest(advisor{id: "x"}, Facts{Status: history.Failed, NeedsRepeats: true, Failure: &history.Failure{Type: history.FailureStreamFull}})
+	refuse := func(history.InstanceID, history.Change) (history.Preview, error) {
+		return history.Preview{Refusal: "no"}, nil
+	}
+	a := atRest(advisor{id: "x"}, Facts{Status: history.Failed, Preview: refuse, Failure: &history.Failure{Type: history.FailureStreamFull}})
 	if last := a.Advice[len(a.Advice)-1]; !strings.Contains(last.Text, "adds nothing more") || !slices.Contains(last.Command, "--dry-run") {
 		t.Errorf("the advice is %+v", a.Advice)
 	}

@@ -22,7 +22,6 @@ func (a advisor) onFailed(f Facts) Answer {
 	}
 	if f.OnWorker && f.Failure.IsSDKMismatch() {
 		answer.Sentences = append(answer.Sentences, "The code of its worker did not fit its history. A rollback alone does not bring it back.")
-		answer.Advice = append(answer.Advice, Advice{"Only if it failed without being parked first: let such instances wait for the rollback from now on. Edition 2 does that and more; --park-nondeterministic does only that", a.command("hub set", nil, "--edition", "2")})
 	}
 	return answer
 }
@@ -50,15 +49,12 @@ func (a advisor) dryRun(f Facts) Advice {
 // addRewinds adds the plan, and the rewinds that it allows.
 func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if f.Preview == nil {
-		answer.Sentences = append(answer.Sentences, aboutUndone(f.Undone)...)
-		if f.Displaced || f.NeedsRepeats || f.MissingChild != "" || len(f.Undone)+len(f.Dated)+len(f.Handled)+len(f.Unrepeatable) > 0 {
-			answer.Sentences = append(answer.Sentences, "A plain rewind is refused.")
-		}
 		answer.Advice = append(answer.Advice, a.dryRun(f))
 		return nil
 	}
 	try := func(c history.Change) (history.Preview, error) { return f.Preview(a.id, c) }
-	first, p, err := safestRewind(a.id, try)
+	first := rewindways.Way{Run: a.id, Change: history.Change{Action: history.Rewind}}
+	p, err := try(first.Change)
 	if err != nil {
 		return err
 	}
@@ -134,21 +130,6 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	return nil
 }
 
-// safestRewind returns a rewind without choices, and its preview. It is guarded if the cluster can do that.
-func safestRewind(id history.InstanceID, try rewindways.Try) (rewindways.Way, history.Preview, error) {
-	plain := rewindways.Way{Run: id, Change: history.Change{Action: history.Rewind}}
-	p, err := try(plain.Change)
-	if err != nil || p.Plan == nil || p.Plan.Guarded {
-		return plain, p, err
-	}
-	guarded := rewindways.Way{Run: id, Change: history.Change{Action: history.Rewind, Guard: &history.Guard{}}}
-	g, err := try(guarded.Change)
-	if err != nil || g.Plan == nil || slices.Contains(g.Plan.Objections, history.ObjectionOldWorker) {
-		return plain.WithoutGuard(g.Plan), p, err
-	}
-	return guarded, g, nil
-}
-
 // maxChildPlans is for how many rewound children an answer reads the plan.
 const maxChildPlans = 5
 
@@ -216,11 +197,7 @@ func aboutPlan(p history.Preview) (all []string) {
 		all = append(all, "A time limit has passed, and stays expired in a plain rewind.")
 	}
 	for _, o := range p.Plan.Objections {
-		kind := "plain"
-		if o == history.ObjectionParent {
-			kind = "guarded"
-		}
-		all = append(all, fmt.Sprintf("A %s rewind is refused: %s.", kind, rewindways.ObjectionText(o)))
+		all = append(all, fmt.Sprintf("A plain rewind is refused: %s.", rewindways.ObjectionText(o)))
 	}
 	return all
 }
@@ -232,8 +209,6 @@ func (a advisor) withoutRewind(p *history.Plan) Advice {
 		return Advice{"If you still need it, start it again as the newest run. That may cancel another run of its key", a.about("restart")}
 	case slices.Contains(p.Objections, history.ObjectionOverlap):
 		return Advice{"Ask again when the other run has ended. If one always runs, pause the schedule first", a.about("why")}
-	case slices.Contains(p.Objections, history.ObjectionOldWorker):
-		return a.seeWorkers("Upgrade its Go workers, and ask again")
 	}
 	return Advice{"No choice allows a rewind. Do the remaining work by hand; a restart would repeat each step. See the steps", a.about("history")}
 }

@@ -11,25 +11,23 @@ import (
 )
 
 func TestOnlyAcceptedRewindsAreAdvised(t *testing.T) {
-	// Each case has the objection to each rewind, by its flags. The cluster does not support the others.
+	// Each case has the objection to each rewind, by its flags. The others are refused without a plan.
 	for want, objections := range map[string]map[string]history.Objection{
-		"rewind a --guarded":                 {"": "unguarded", "--guarded": "", "--allow-repeats": ""},
-		"rewind a":                           {"": "", "--guarded": "old-worker"},
-		"rewind a --allow-repeats --dry-run": {"": "unguarded", "--allow-repeats": ""},
+		"rewind a":                           {"": ""},
+		"rewind a --allow-repeats --dry-run": {"": "at-most-once", "--allow-repeats": ""},
 		"rewind a --undone keep":             {"": "undone", "--undone redo": "keep-only", "--undone keep": ""},
 		"history a":                          {"": "undone", "--undone redo": "lock", "--undone keep": "lock"},
 		"restart a":                          {"": "displaced"},
 		"rewind a --dry-run":                 {},
 
 		"rewind a --undone redo; rewind a --undone keep": {"": "undone", "--undone redo": "", "--undone keep": ""},
-		"rewind a --guarded --allow-repeats --dry-run":   {"": "at-most-once", "--guarded": "at-most-once", "--guarded --allow-repeats": ""},
 	} {
 		preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
 			o, known := objections[strings.Join(rewindways.Flags(c), " ")]
 			if !known {
-				return history.Preview{Refusal: "not supported"}, nil
+				return history.Preview{Refusal: "no"}, nil
 			}
-			p := history.Preview{Refusal: string(o), Plan: &history.Plan{Guarded: c.Guard != nil}}
+			p := history.Preview{Refusal: string(o), Plan: &history.Plan{Guarded: true}}
 			if o != "" {
 				p.Plan.Objections = []history.Objection{o}
 			}
@@ -73,36 +71,6 @@ func TestAPanicIsNoLostWorker(t *testing.T) {
 	c := history.Cause{Kind: history.WaitsForActivity, Attempt: 2, LastFailure: "panic: no map", Lost: true, OnGoWorker: true}
 	if got := strings.Join(details(c, Facts{}), " "); strings.Contains(got, "lost") || !strings.Contains(got, "may have had its effect") {
 		t.Error(got)
-	}
-}
-
-func TestUpgradeIsAdvisedBeforeRepeats(t *testing.T) {
-	for want, guarded := range map[string]*history.Plan{"Upgrade the cluster first": nil, "Go workers are too old": {Objections: []history.Objection{"old-worker"}}} {
-		preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
-			switch {
-			case c.Guard != nil:
-				return history.Preview{Refusal: "no", Plan: guarded}, nil
-			case c.Undone.AllowsRepeats():
-				return history.Preview{}, nil
-			}
-			return history.Preview{Refusal: "no", Plan: &history.Plan{Objections: []history.Objection{"unguarded"}}}, nil
-		}
-		if a := (advisor{id: "a"}).onFailed(Facts{Failure: &history.Failure{}, Preview: preview}); !strings.Contains(a.Advice[1].Text, want) {
-			t.Errorf("%v lacks %q", a.Advice, want)
-		}
-	}
-}
-
-func TestUpgradeIsAdvisedBeforeARewindThatNothingChecks(t *testing.T) {
-	preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
-		if c.Guard != nil {
-			return history.Preview{Refusal: "no"}, nil
-		}
-		return history.Preview{Plan: &history.Plan{}}, nil
-	}
-	a := (advisor{id: "a"}).onFailed(Facts{Failure: &history.Failure{}, Preview: preview})
-	if text := a.Advice[1].Text; !strings.Contains(text, "Upgrade the cluster first") || !strings.Contains(text, "act twice") {
-		t.Error(text)
 	}
 }
 

@@ -140,7 +140,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 func (a advisor) findAndRaise(f Facts) []Advice {
 	if f.Quiet {
 		return []Advice{
-			{"That release is wrong, so roll it back. In a task hub of edition 2, the run then continues by itself, unless its code fails", a.command("hub set", nil, "--edition", "2")},
+			{Text: "That release is wrong, so roll it back. The run then continues by itself, unless its code fails"},
 			{"Or, after the rollback, raise an event that it does not await", a.command("raise", []string{string(a.id), "wake-up"})},
 		}
 	}

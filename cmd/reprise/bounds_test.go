@@ -81,7 +81,7 @@ func TestGivenBoundIsABound(t *testing.T) {
 		if _, err := sdk.StartInstance(ctx, &durabletask.CreateInstanceRequest{Name: "split", OrchestrationIdReusePolicy: use}); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("a start that uses an existing instance: %v", err)
 		}
-		if got := try(t, "", "start", "split", "--id", "", "--use-existing"); got.code != cli.ExitUsage {
+		if got := try(t, "", "start", "split", "--id", "", "--once"); got.code != cli.ExitUsage {
 			t.Errorf("--id \"\": %+v", got)
 		}
 	})

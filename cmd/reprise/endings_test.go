@@ -12,7 +12,7 @@ import (
 
 // A run holds a lock until it is canceled, and then fails to undo its step.
 func TestRewindAndPurgeSayWhatHasHappened(t *testing.T) {
-	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
+	s, r := &outage{T: t}, reprise.NewRegistry()
 	var repaired atomic.Bool
 	pay, refund := reprise.NewActivity[int, int]("pay"), reprise.NewActivity[int, int]("refund")
 	reprise.Bind(r, pay, func(context.Context, int) (int, error) { return 0, nil })
@@ -61,7 +61,7 @@ func TestRewindAndPurgeSayWhatHasHappened(t *testing.T) {
 func TestRewindFailsIfItsRunIsCanceledAfterwards(t *testing.T) {
 	for name, failure := range map[string]error{"an outage": nil, "another cancellation": reprise.ErrCanceled} {
 		t.Run(name, func(t *testing.T) {
-			s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
+			s, r := &outage{T: t}, reprise.NewRegistry()
 			var repaired atomic.Bool
 			pay := reprise.NewActivity[int, int]("pay")
 			reprise.Bind(r, pay, func(context.Context, int) (int, error) {
@@ -88,7 +88,7 @@ func TestRewindFailsIfItsRunIsCanceledAfterwards(t *testing.T) {
 }
 
 func TestRewindSucceedsIfItFinishesACleanup(t *testing.T) {
-	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(2))
+	s, r := &outage{T: t}, reprise.NewRegistry()
 	var repaired atomic.Bool
 	tidy := reprise.NewActivity[int, int]("tidy")
 	reprise.Bind(r, tidy, func(context.Context, int) (int, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
 // outage is a real node whose activities fail for the input "bad" until they are repaired.
@@ -21,8 +22,8 @@ type outage struct {
 	effects  []string
 }
 
-func newOutage(t *testing.T, edition int) *outage {
-	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(edition))
+func newOutage(t *testing.T, options ...reprise.RegistryOption) *outage {
+	s, r := &outage{T: t}, reprise.NewRegistry(options...)
 	step := func(name string) func(*reprise.Orchestration, string) error {
 		a := reprise.NewActivity[string, int](name)
 		reprise.Bind(r, a, func(_ context.Context, in string) (int, error) {
@@ -132,22 +133,24 @@ func (s *outage) hasDone(want string) {
 }
 
 func TestGuardedRewind(t *testing.T) {
-	s := newOutage(t, 1)
+	t.Run("new run", func(t *testing.T) { newOutage(t).rewindsAnApology() })
+	t.Run("old rules", func(t *testing.T) { newOutage(t, oldrules.Option()).rewindsAnApology() })
+}
+
+func (s *outage) rewindsAnApology() {
 	s.fail("apology1", "parent1")
 	const table = "# STEP BEFORE PLAN"
-	s.says(cli.ExitOK, "why apology1", table, "reprise rewind apology1 --guarded", "!--allow-repeats")
-	s.says(cli.ExitRefused, "rewind apology1", table, "reprise rewind apology1 --guarded")
-	s.says(cli.ExitRefused, "rewind apology1 -o json", "!{")
+	s.says(cli.ExitOK, "why apology1", table, "reprise rewind apology1", "!--allow-repeats")
 	s.says(cli.ExitRefused, "rewind apology1 --from nothing -o json", `"objections"`)
 	s.says(cli.ExitRefused, "rewind apology1 --from nothing", "reprise rewind apology1 --from")
 	s.says(cli.ExitOK, "rewind apology1 --ignore male --dry-run", table, `--ignore "male" names no step`, "--ignore mail")
 	s.says(cli.ExitOK, "fork apology1 --event 5 --id copy --allow-repeats --dry-run", table, "new idempotency key", "!In ")
 	s.says(cli.ExitNotFound, "status copy")
 
-	t.Setenv("REPRISE_IGNORE", "mail")
-	s.says(cli.ExitDecision, "rewind apology1 --guarded", "REPRISE_IGNORE has no effect", table, "reprise rewind apology1 --ignore mail")
-	t.Setenv("REPRISE_IGNORE", "")
-	s.says(cli.ExitDecision, "rewind parent1 --guarded", "waits for its sub-orchestration")
+	s.Setenv("REPRISE_IGNORE", "mail")
+	s.says(cli.ExitDecision, "rewind apology1", "REPRISE_IGNORE has no effect", table, "reprise rewind apology1 --ignore mail")
+	s.Setenv("REPRISE_IGNORE", "")
+	s.says(cli.ExitDecision, "rewind parent1", "waits for its sub-orchestration")
 	s.says(cli.ExitRefused, "rewind parent1 --ignore mail", "--parent parent1", "--waits-for decision")
 	s.says(cli.ExitOK, "why parent1", table, "--keep-failure ship", "!rewind parent1 ")
 	s.says(cli.ExitOK, "why parent1 -o json", `"stage": "parked"`)
@@ -156,13 +159,13 @@ func TestGuardedRewind(t *testing.T) {
 	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "the code has not asked for it again", `wait for it then run: "ship"`, "--ignore mail")
 	s.hasDone("")
 	s.says(cli.ExitOK, "rewind apology1 --ignore mail -o json", `"outcome": "ended"`, "Completed")
-	s.says(cli.ExitOK, "history apology1", `guarded ignore="mail"`)
+	s.says(cli.ExitOK, "history apology1", `ignore="mail"`)
 	s.says(cli.ExitOK, "history apology1 -o json", `"guard"`)
 	s.hasDone("ship")
 }
 
 func TestGuardedBulkRewind(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
 	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
@@ -175,9 +178,9 @@ func TestGuardedBulkRewind(t *testing.T) {
 }
 
 func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("own1", "own-parent1", "late1")
-	s.says(cli.ExitOK, "why own1", "Deploy a fix first", "!--guarded")
+	s.says(cli.ExitOK, "why own1", "Deploy a fix first")
 	s.says(cli.ExitOK, "why late1", "the plan of a rewind without choices")
 	s.says(cli.ExitOK, "why own-parent1", "would fail again")
 	s.says(cli.ExitEnded, "rewind own1", "own1 was rewound, but has failed again", "reprise why own1", "no stock")
@@ -189,7 +192,7 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 
 func TestKeptFailureSparesAStepThatRunsAtMostOnce(t *testing.T) {
 	for _, step := range []string{"wire", "1"} { // the activity, and the number of its child
-		s := newOutage(t, 2)
+		s := newOutage(t)
 		s.fail("batch1")
 		s.says(cli.ExitRefused, "rewind batch1", "at most once")
 		s.says(cli.ExitEnded, "rewind batch1 --keep-failure "+step)
@@ -198,7 +201,7 @@ func TestKeptFailureSparesAStepThatRunsAtMostOnce(t *testing.T) {
 }
 
 func TestAdviceForARestartedChild(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("passes1")
 	s.says(cli.ExitOK, "restart passed")
 	s.says(cli.ExitOK, "wait passed")
@@ -206,7 +209,7 @@ func TestAdviceForARestartedChild(t *testing.T) {
 }
 
 func TestDryRunsNameUntakenEvents(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("sleep1")
 	const one = "1 event that its code has not taken is deleted"
 	s.says(cli.ExitOK, "purge sleep1 --dry-run", "!not taken")
@@ -220,7 +223,7 @@ func TestDryRunsNameUntakenEvents(t *testing.T) {
 }
 
 func TestAHandlerIsNoWait(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("sleep1")
 	s.says(cli.ExitOK, "rewind sleep1", "sleep1 was rewound, and continues")
 	s.says(cli.ExitOK, "status sleep1", "Accepts update", "!Waits for update")
@@ -229,43 +232,42 @@ func TestAHandlerIsNoWait(t *testing.T) {
 	s.says(cli.ExitOK, "why sleep1", `accepts: update "change"`, "!also waits")
 }
 
-func TestForkIgnoresTheVariablesOfDryRuns(t *testing.T) {
-	s := newOutage(t, 1)
+func TestForkFollowsTheVariableOfDryRuns(t *testing.T) {
+	s := newOutage(t)
 	s.fail("own1")
-	t.Setenv("REPRISE_TASK_HUB", "")
 	t.Setenv("REPRISE_DRY_RUN", "1")
-	s.says(cli.ExitOK, "fork own1 --event 5 --id copy --allow-repeats", "REPRISE_DRY_RUN has no effect")
-	s.says(cli.ExitOK, "status copy")
+	s.says(cli.ExitOK, "fork own1 --event 5 --id copy --allow-repeats", "REPRISE_DRY_RUN=1 changes this command")
+	s.says(cli.ExitNotFound, "status copy")
 }
 
 func TestBulkRewindSaysWhatItLeavesToParents(t *testing.T) {
-	s := newOutage(t, 1)
+	s := newOutage(t)
 	s.fail("own-parent1")
 	s.says(cli.ExitOK, "rewind --name order", "left to their parents", "reprise list --status failed --name order")
 }
 
 func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
-	s := newOutage(t, 1)
+	s := newOutage(t)
 	s.fail("refunds1", "passes1")
-	s.says(cli.ExitOK, "why deep", "reprise why refunds1", "reprise rewind deep --run-again order", "!--guarded")
-	s.says(cli.ExitRefused, "rewind deep --guarded --allow-repeats", "gone on without it", "reprise why refunds1")
-	s.says(cli.ExitEnded, "rewind --id-prefix deep --guarded", "deep: ", "gone on without it", "!deep was refused")
-	s.says(cli.ExitOK, "rewind deep --dry-run")
-	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level --guarded", "1 of them is parked")
-	s.says(cli.ExitRefused, "rewind deep --guarded", "has not ended")
+	s.says(cli.ExitOK, "why deep", "reprise why refunds1", "reprise rewind deep --run-again order")
+	s.says(cli.ExitRefused, "rewind deep --allow-repeats", "gone on without it", "reprise why refunds1")
+	s.says(cli.ExitEnded, "rewind --id-prefix deep", "deep: ", "gone on without it", "!deep was refused")
+	s.says(cli.ExitRefused, "rewind deep --dry-run")
+	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level", "1 of them is parked")
+	s.says(cli.ExitRefused, "rewind deep", "has not ended")
 	s.says(cli.ExitOK, "terminate refunds1")
 	s.says(cli.ExitEnded, "wait refunds1")
-	s.says(cli.ExitRefused, "rewind deep --guarded")
-	s.says(cli.ExitOK, "rewind passed --guarded --dry-run")
+	s.says(cli.ExitRefused, "rewind deep")
+	s.says(cli.ExitOK, "rewind passed --dry-run")
 	s.says(cli.ExitOK, "purge passes1 --recursive=false")
-	s.says(cli.ExitRefused, "rewind passed --guarded", "history is gone")
+	s.says(cli.ExitRefused, "rewind passed", "history is gone")
 	s.hasDone("")
 	s.says(cli.ExitOK, "rewind deep --run-again order", "Completed", "!names no step")
 	s.hasDone("card")
 }
 
 func TestBulkRewindLeavesAReplacedChildFailed(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("fallback1")
 	s.says(cli.ExitOK, "rewind --name order --dry-run", "1 of them would be left", "!refused")
 	s.says(cli.ExitOK, "rewind --name order", "Done 1", "left to their parents")
@@ -274,7 +276,7 @@ func TestBulkRewindLeavesAReplacedChildFailed(t *testing.T) {
 }
 
 func TestPlanOfALoop(t *testing.T) {
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.fail("loop1")
 	s.says(cli.ExitOK, "rewind loop1 --dry-run", "… 6 more", "give its number")
 }

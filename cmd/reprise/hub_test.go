@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -15,8 +14,6 @@ import (
 
 // hubBackend has the settings of the task hubs that a test sets.
 type hubBackend struct {
-	server.HubBackend // for calls that no command makes
-
 	mu     sync.Mutex // guards the fields below
 	own    map[history.TaskHub]history.HubSettings
 	others history.HubSettings
@@ -126,28 +123,8 @@ func TestHubKeepsExecutions(t *testing.T) {
 	}{
 		{"--keep-executions 3", 0, "(keeps earlier executions: 3)"},
 		{"--open-instances 100 -o json", 0, `"keepExecutions": 3`},
-		{"--edition 2", 0, "(edition 2) (parks nondeterministic)"},
 	} {
 		if got := try(t, "", strings.Fields("hub set "+c.args)...); got.code != c.code || !strings.Contains(got.stdout, c.shown) {
-			t.Errorf("%s: %+v", c.args, got)
-		}
-	}
-}
-
-func TestHubParksNondeterministic(t *testing.T) {
-	serve(t)
-	for _, c := range []struct {
-		args  string
-		code  int
-		parks bool
-	}{
-		{"--park-nondeterministic", 0, true},
-		{"--open-instances 100", 0, true},
-		{"--park-nondeterministic false", 2, false},
-		{"--park-nondeterministic=false", 0, false},
-	} {
-		got := try(t, "", strings.Fields("hub set "+c.args)...)
-		if got.code != c.code || strings.Contains(got.stdout, "parks nondeterministic") != c.parks {
 			t.Errorf("%s: %+v", c.args, got)
 		}
 	}

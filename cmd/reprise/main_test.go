@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/nodes"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/settings"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -40,23 +41,23 @@ func try(t *testing.T, stdin string, args ...string) outcome {
 // backend answers for the instances of the tests.
 type backend struct {
 	steered
-	started        chan leader.StartRequest
-	server.Started // the command executes nothing
+	started chan leader.StartRequest
 	entityBackend
-	server.PreviewBackend // preview_test.go uses a real node
 	asked
 	lists
 	backupBackend
 	repairBackend
 	hubBackend
 	scheduleBackend
-	server.OverviewBackend // now_test.go uses a real node
-
-	server.TimelineBackend
-	server.WorkBackend
-	server.WhyBackend // why_test.go uses a real node
-	server.JobBackend // the command starts no job here
+	uncalled
 }
+
+// uncalled has the methods that only tests with a real node need. It is one level deeper, so the other parts hide its methods.
+type uncalled struct{ server.Backend }
+
+func (*backend) MemoryBudget() memory.Budget         { return memory.Divide(1 << 30) }
+func (*backend) ClusterID() string                   { return "c" }
+func (*backend) CountRefusal(history.TaskHub, error) {}
 
 func (b *backend) instance(id history.InstanceID) (leader.Instance, error) {
 	in := leader.Instance{
@@ -155,7 +156,7 @@ func (b *backend) Workers(context.Context, history.TaskHub) ([]history.Worker, e
 
 func (b *backend) Describe(context.Context) (cluster.Description, error) {
 	return cluster.Description{
-		ClusterID: "c", Self: "n1", Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
+		ClusterID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
 		Partitions: []cluster.PartitionDescription{{ID: 1, Leader: "n1", Slots: []cluster.SlotRange{{First: 0, Last: 4095}},
 			Replicas: []cluster.ReplicaDescription{{Node: "n1", Voter: true, Applied: 77, Reachable: true}}}},
 	}, nil
@@ -164,16 +165,21 @@ func (b *backend) Describe(context.Context) (cluster.Description, error) {
 // serve serves a backend on a port and names it in the environment.
 func serve(t *testing.T) *backend {
 	t.Helper()
+	b := &backend{started: make(chan leader.StartRequest, 16), repairBackend: repairBackend{make(chan leader.ResolveRequest, 1)}, entityBackend: entityBackend{make(chan leader.SignalRequest, 16)}}
+	serveBackend(t, b)
+	return b
+}
+
+func serveBackend(t *testing.T, b server.Backend) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &backend{started: make(chan leader.StartRequest, 16), repairBackend: repairBackend{make(chan leader.ResolveRequest, 1)}, entityBackend: entityBackend{make(chan leader.SignalRequest, 16)}}
 	s := server.New(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())
-	return b
 }
 
 func TestExitCodesAndOutput(t *testing.T) {
@@ -307,11 +313,11 @@ func TestStartOfAnExistingID(t *testing.T) {
 	b := serve(t)
 	use, replace := leader.KeepExisting, leader.Replace
 	for flags, want := range map[string]leader.ReusePolicy{
-		"":                               {},
-		"--replace=running,Failed":       {history.Running: replace, history.Failed: replace},
-		"--replace ended":                {history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
-		"--use-existing":                 {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: use, history.Failed: use, history.Canceled: use, history.Terminated: use},
-		"--replace ended --use-existing": {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
+		"":                         {},
+		"--replace=running,Failed": {history.Running: replace, history.Failed: replace},
+		"--replace ended":          {history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
+		"--once":                   {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: use, history.Failed: use, history.Canceled: use, history.Terminated: use},
+		"--replace ended --once":   {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
 	} {
 		got := try(t, "", append([]string{"start", "o", "--id", "i"}, strings.Fields(flags)...)...)
 		if got.code != 0 || got.stdout != "i\n" {
@@ -427,6 +433,7 @@ func TestServerRefusesBadSettings(t *testing.T) {
 		"HTTP port in use": {[]string{"--name", "n1", "--data-dir", dir, "--api-addr", free, "--peer-addr", free, "--gossip-addr", free, "--http", taken.Addr().String()}, 2, "HTTP address " + taken.Addr().String()},
 		"pprof alone":      {[]string{"--name", "n1", "--data-dir", dir, "--api-addr", free, "--pprof"}, 2, "--http"},
 		"unknown key":      {[]string{"--config", config("nmae: n1\n")}, 2, `line 1: unknown setting "nmae"`},
+		"file of 0.6":      {[]string{"--config", config("name: n1\nrecommended: true\n")}, 2, `line 2: unknown setting "recommended"; remove it`},
 		"hidden key":       {[]string{"--config", config("attached: true\n")}, 2, "unknown setting"},
 		"bad value":        {[]string{"--config", config("partitions: many\n")}, 2, "partitions"},
 		"bad YAML":         {[]string{"--config", config("a: [")}, 2, "configuration"},

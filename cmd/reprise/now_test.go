@@ -3,10 +3,15 @@
 package main
 
 import (
+	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
 )
 
 func TestNowAndCode(t *testing.T) {
@@ -32,4 +37,47 @@ func TestNowAndCode(t *testing.T) {
 	says(cli.ExitOK, "code", "NAME VERSION OPEN PARKED split 2 1 0")
 	says(cli.ExitOK, "list --top-level", "t13")
 	says(cli.ExitUsage, "terminate --top-level=false", "selects everything")
+}
+
+// leveled is a cluster without troubles.
+type leveled struct {
+	*backend
+	level int
+	err   error // of its description
+}
+
+func (leveled) Overview(context.Context, history.TaskHub) (history.Overview, error) {
+	return history.Overview{}, nil
+}
+
+func (b leveled) Describe(context.Context) (cluster.Description, error) {
+	return cluster.Description{FormatLevel: b.level}, b.err
+}
+
+func TestNowSaysThatAnUpgradeIsNotFinished(t *testing.T) {
+	for name, c := range map[string]struct {
+		cluster leveled
+		notice  bool
+	}{
+		"level 7":             {leveled{&backend{}, 7, nil}, true},
+		"level 8":             {leveled{&backend{}, 8, nil}, false},
+		"may not describe it": {leveled{&backend{}, 7, access.ErrDenied}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			serveBackend(t, c.cluster)
+			text := exits(t, cli.ExitOK, "now")
+			var got struct {
+				Notice   string
+				Troubles []any
+			}
+			if err := json.Unmarshal([]byte(exits(t, cli.ExitOK, "now -o json")), &got); err != nil || len(got.Troubles) > 0 || !strings.HasPrefix(text, "Nothing needs you.") {
+				t.Errorf("%v, %v\n%s", got, err, text)
+			}
+			for _, part := range []string{"rules of release 0.6", "can still go back", `"reprise cluster upgrade"`} {
+				if strings.Contains(text, part) != c.notice || strings.Contains(got.Notice, part) != c.notice {
+					t.Errorf("%q should be there: %t\n%s\n%q", part, c.notice, text, got.Notice)
+				}
+			}
+		})
+	}
 }

@@ -30,7 +30,7 @@ import (
 
 // TestDocumentedProxies runs the configurations of docs/deploy/proxies.md, with idle timeouts of a second.
 func TestDocumentedProxies(t *testing.T) {
-	dose.FullOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
+	dose.ProofOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
 	for _, program := range []string{"nginx", "haproxy"} {
 		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
 			t.Skipf("the test needs %s: %v", program, err)

@@ -92,7 +92,7 @@ func TestDryRunCountsIdleEntities(t *testing.T) {
 }
 
 func TestDryRunsKnowStepsToCheck(t *testing.T) {
-	r, pay := reprise.NewRegistry(reprise.Edition(2)), reprise.NewActivity[int, int]("pay")
+	r, pay := reprise.NewRegistry(), reprise.NewActivity[int, int]("pay")
 	reprise.Bind(r, pay, func(context.Context, int) (int, error) { return 0, reprise.NonRetryable(reprise.ErrOutcomeUnknown) })
 	reprise.Bind(r, reprise.NewOrchestrator[int, int]("order"), func(o *reprise.Orchestration, amount int) (_ int, err error) {
 		var saga reprise.Saga

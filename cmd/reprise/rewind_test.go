@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -18,12 +19,8 @@ func (b *backend) Rewind(_ context.Context, r leader.RewindRequest) error {
 	return err
 }
 
-// Preview has no plan, as that of release 0.5, unless the reason asks for one with a guarded child.
-func (*backend) Preview(_ context.Context, _ leader.InstanceRef, c history.Change) (history.Preview, error) {
-	if c.Reason == "child" {
-		return history.Preview{Plan: &history.Plan{Steps: []history.PlannedStep{{Instance: "child", Fate: history.FateDecide}}}}, nil
-	}
-	return history.Preview{}, nil
+func (*backend) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
+	return history.Preview{Plan: &history.Plan{Guarded: true}}, nil
 }
 
 func TestRewind(t *testing.T) {
@@ -33,11 +30,11 @@ func TestRewind(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"rewind failed", 0, ""},
+		{"rewind failed --observe 0", 0, ""},
 		{"rewind i --reason mended", 5, "it has not failed; it is Completed (mended)"},
-		{"rewind failed --undone keep", 0, ""},
+		{"rewind failed --undone keep --observe 0", 0, ""},
+		{"rewind failed", 1, "no stock"},
 		{"rewind failed --undone again", 2, "use redo or keep"},
-		{"rewind failed --reason child", 0, "may park"},
 		{"rewind none", 3, "no such instance"},
 		{"rewind failed --from=", 2, "--from is empty"},
 		{"rewind failed --ignore=", 2, "needs the name"},
@@ -46,7 +43,8 @@ func TestRewind(t *testing.T) {
 		{"rewind", 2, "ID | "},
 	} {
 		got := try(t, "", strings.Fields(c.args)...)
-		if got.code != c.code || got.stdout != "" || !strings.Contains(got.stderr, c.stderr) {
+		rewound := c.code == cli.ExitOK || c.code == cli.ExitEnded
+		if got.code != c.code || strings.Contains(got.stdout, "failed was rewound") != rewound || !strings.Contains(got.stderr, c.stderr) {
 			t.Errorf("%s: %+v, want code %d and %q", c.args, got, c.code, c.stderr)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestStartWithTheIDOfAnotherOrchestrator(t *testing.T) {
 	const both = `"place", not "refund"`
-	s := newOutage(t, 2)
+	s := newOutage(t)
 	s.says(cli.ExitOK, "start place --id o1 --once")
 	s.says(cli.ExitOK, "start place --id o1 --once")
 	s.says(cli.ExitRefused, "start refund --id o1 --once", both)

@@ -10,14 +10,14 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
-func (b *backend) UpgradeCluster(context.Context) (int, error) { return 2, nil }
+func (b *backend) UpgradeCluster(context.Context) (int, error) { return 8, nil }
 
 func TestUpgradeCommand(t *testing.T) {
 	serve(t)
-	if got := try(t, "", "cluster", "upgrade"); got.code != 0 || got.stdout != "The cluster has format level 2.\n" {
+	if got := try(t, "", "cluster", "upgrade"); got.code != 0 || got.stdout != "The cluster has format level 8.\n" {
 		t.Errorf("%+v", got)
 	}
-	if got := try(t, "", "cluster", "upgrade", "-o", "json"); !strings.Contains(got.stdout, `"formatLevel": 2`) {
+	if got := try(t, "", "cluster", "upgrade", "-o", "json"); !strings.Contains(got.stdout, `"formatLevel": 8`) {
 		t.Errorf("%+v", got)
 	}
 }

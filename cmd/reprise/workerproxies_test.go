@@ -24,7 +24,7 @@ import (
 
 // TestGoWorkersBehindTheDocumentedProxies runs the configurations of docs/deploy/proxies.md, with idle timeouts of 4 seconds.
 func TestGoWorkersBehindTheDocumentedProxies(t *testing.T) {
-	dose.FullOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
+	dose.ProofOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
 	for _, program := range []string{"nginx", "haproxy"} {
 		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
 			t.Skipf("the test needs %s: %v", program, err)

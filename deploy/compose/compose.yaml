@@ -24,7 +24,7 @@ x-node: &node
     timeout: 10s
     start_period: 1m
   mem_limit: 1g # the node takes its budget from this
-  stop_grace_period: 45s # 15 seconds more than --stop-grace, and than the 30 that edition 2 gives workers
+  stop_grace_period: 45s # 15 seconds more than --stop-grace, and than the 30 that workers get
   restart: unless-stopped
 
 services:

@@ -59,7 +59,7 @@ var bundled = []struct{ target, program, os, cpu, platforms string }{
 
 // A build would take minutes for each system, so these packages carry stand-ins.
 func TestBundles(t *testing.T) {
-	dose.FullOnly(t, "builds a program, and runs npm and pip")
+	dose.ProofOnly(t, "builds a program, and runs npm and pip")
 	tool := filepath.Join(t.TempDir(), "bundle")
 	build(t, checkout+"/tools", "./bundle", tool)
 	flags := func(kind, version, dist string) []string {

@@ -17,7 +17,7 @@ import (
 )
 
 func TestChartRenders(t *testing.T) {
-	dose.FullOnly(t, "runs helm, and builds a program with the types of Kubernetes")
+	dose.ProofOnly(t, "runs helm, and builds a program with the types of Kubernetes")
 	c := openChart(t)
 
 	t.Run("lint and decode", func(t *testing.T) {
@@ -65,6 +65,13 @@ func TestChartRenders(t *testing.T) {
 		}
 		if job := five.one(t, "Job"); job.Metadata.Name == three.one(t, "Job").Metadata.Name {
 			t.Errorf("the job %s has changed, which Kubernetes refuses", job.Metadata.Name)
+		}
+	})
+	t.Run("a pod has time to stop", func(t *testing.T) {
+		for set, want := range map[string]int{"workerActivityGraceSeconds=1": 45, "workerActivityGraceSeconds=90": 105, "stopGraceSeconds=60": 75} {
+			if got := c.render(t, "server", "--set", set).one(t, "StatefulSet").Spec.Template.Spec.TerminationGracePeriodSeconds; got != want {
+				t.Errorf("with %s, a pod has %d seconds, want %d", set, got, want)
+			}
 		}
 	})
 	t.Run("only an installation creates a cluster", func(t *testing.T) {
@@ -140,6 +147,7 @@ func (c chart) checkRefusals(t *testing.T) {
 	for _, row := range []struct{ values, set, want string }{
 		{"trial", "replica=3", "replica"},
 		{"trial", "settings.bootstrap-expect=3", "bootstrap-expect"},
+		{"trial", "settings.recommended=true", "removed: the chart has no such setting"},
 		{"trial", `settings.label.disk=fast\,gpu=true`, "label"}, // in the variable, that would be two labels
 		{"trial", "memory=1GB", "memory"},
 		{"trial", "memory=128Mi", "at least 256Mi"},

@@ -17,7 +17,7 @@ const (
 
 // TestChartInstalls installs and upgrades the chart with the API server and the controllers of Kubernetes.
 func TestChartInstalls(t *testing.T) {
-	dose.FullOnly(t, "runs the control plane of Kubernetes")
+	dose.ProofOnly(t, "runs the control plane of Kubernetes")
 	s := startKubernetes(t)
 	for _, row := range []struct {
 		namespace, quota string

@@ -23,7 +23,7 @@ var threePods = []string{"orders-0", "orders-1", "orders-2"}
 
 // TestChartRuns runs the pods and jobs that the Helm chart renders.
 func TestChartRuns(t *testing.T) {
-	dose.FullOnly(t, "builds programs, and runs clusters of processes")
+	dose.ProofOnly(t, "builds programs, and runs clusters of processes")
 	c, programs := openChart(t), t.TempDir()
 	build(t, checkout, "./cmd/reprise", filepath.Join(programs, "reprise"))
 	build(t, ".", "./testdata/shop", filepath.Join(programs, "shop"))

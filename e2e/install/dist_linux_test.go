@@ -25,7 +25,7 @@ import (
 )
 
 func TestDist(t *testing.T) {
-	dose.FullOnly(t, "builds the archive, the packages and the image")
+	dose.ProofOnly(t, "builds the archive, the packages and the image")
 	dist := t.TempDir()
 	developer(checkout, "TARGETS=linux/"+runtime.GOARCH, "PACKAGES=deb rpm image npm wheel", "DIST="+dist).run(t, "scripts/dist.sh")
 	contains(t, "the list of checksums", developer(dist).run(t, "sha256sum", "--check", only(t, dist, "*_checksums.txt")),

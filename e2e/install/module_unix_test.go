@@ -12,7 +12,7 @@ import (
 
 // The go command also checks here that the files make a valid module: their names and their size.
 func TestGoInstallAndGoGet(t *testing.T) {
-	dose.FullOnly(t, "builds the program and a service")
+	dose.ProofOnly(t, "builds the program and a service")
 	repository, commit := commitWorkingTree(t)
 	bin := t.TempDir()
 	user := developer(t.TempDir(), append(goSettings(t, repository), "GOBIN="+bin)...)

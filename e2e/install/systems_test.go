@@ -18,7 +18,7 @@ import (
 // The program and its dependencies have no type error on the other systems of scripts/dist.sh. A
 // build would take minutes for each system; this takes seconds.
 func TestOtherSystems(t *testing.T) {
-	dose.FullOnly(t, "reads the source of the program and of all its dependencies")
+	dose.ProofOnly(t, "reads the source of the program and of all its dependencies")
 	for _, target := range distTargets(t) {
 		system, processor, _ := strings.Cut(target, "/")
 		if system == runtime.GOOS && processor == runtime.GOARCH {

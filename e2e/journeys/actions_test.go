@@ -23,7 +23,7 @@ import (
 
 // A person drains a node and undoes that. The page of another node follows. Then they revoke a key.
 func TestDrainButtons(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	other := browse(t, s.Nodes[1].ConsoleURL()+"cluster")
 	b := other.another(s.url("cluster"))
@@ -60,7 +60,7 @@ func TestDrainButtons(t *testing.T) {
 
 // A reader cannot start an orchestration. What an operator starts is stored encrypted, and shown decrypted.
 func TestStartWithRolesAndEncryption(t *testing.T) {
-	dose.FullOnly(t, "starts a browser")
+	dose.ProofOnly(t, "starts a browser")
 	findBrowser(t)
 	tokens := map[string]string{"read": rand.Text(), "operate": rand.Text()}
 	callers, file := "callers:\n", filepath.Join(t.TempDir(), "access.yaml")

@@ -23,7 +23,7 @@ import (
 // examples/agent is killed while it waits for an approval, and again in the middle of its answer. The model
 // words the second answer differently. The page ends with only that one, and is not loaded again.
 func TestAgent(t *testing.T) {
-	dose.FullOnly(t, "builds and starts a program, and a browser")
+	dose.ProofOnly(t, "builds and starts a program, and a browser")
 	findBrowser(t)
 	const half = "Order 42 is refunded. You will "
 	var stopped atomic.Bool

@@ -22,7 +22,7 @@ import (
 
 // A real provider gives groups and addresses only through UserInfo, and several scopes in one text.
 func TestClaimsOfAProvider(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes, a provider and a browser")
+	dose.ProofOnly(t, "starts three nodes, a provider and a browser")
 	findBrowser(t)
 	program, dir := releases.Program(t, "cmd/reprise"), t.TempDir()
 	provider := javascript.StartProvider(t, "../..", `{"clients": [

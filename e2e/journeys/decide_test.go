@@ -35,7 +35,7 @@ func bindCheckout(r *reprise.Registry) {
 		return none{}, callOutside(ctx, debit.Name())
 	})
 	reprise.Bind(r, checkout, func(o *reprise.Orchestration, b basket) (none, error) {
-		reprise.Select(o, approved.Receive(o), o.Timer(time.Second))
+		_, _ = reprise.Race(o, approved.Receive(o), o.Timer(time.Second))
 		failed := inTurn(o, b.Item, reserve, label)
 		if failed == nil {
 			b.Cents += 490
@@ -62,14 +62,14 @@ func TestDecide(t *testing.T) {
 	b.open(s.url("act?action=rewind&status=failed"))
 	b.admire("rewind-many")
 	b.open(s.url("act?action=rewind&id=order-9"))
-	b.admire("rewind-unguarded")
+	b.admire("rewind")
 	b.open(s.url("instance?id=order-9"))
 	eval[bool](b, "delete Navigator.prototype.clipboard") // as without HTTPS
 	b.copies(`{"item":"lamp","cents":4200}`)
 	for _, step := range []struct{ control, selector, text, picture string }{
 		{label.Name(), "#step", "Rewind from here", "failed-step"},
-		{"Rewind from here…", "#plan", "unless the code asks for it again", "rewind-guarded"},
-		{"Rewind with a guard", "#why", "Let it run again", "unclaimed"},
+		{"Rewind from here…", "#plan", "unless the code asks for it again", "rewind-from"},
+		{"Rewind", "#why", "Let it run again", "unclaimed"},
 		{"Let it run again…", "#decided", label.Name(), "decide"},
 		{"Decide", "#why", "4690", "decision"},
 		{"Keep the result…", "#decided", debit.Name(), "decide-input"},

@@ -62,7 +62,7 @@ func (s *shop) congest() {
 
 // A person stops a queue and a limiter, and lets both go on. The pages of another node follow.
 func TestPauseQueueAndHoldLimiter(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	s.enqueue("acme", 3)
 	other := browse(t, s.Nodes[1].ConsoleURL()+"queue?name=tracking")

@@ -22,7 +22,7 @@ var instancesFlag = flag.Int("instances", 20_000, "instances of TestSize")
 
 // One transfer holds bob's account while its activity fails, and another one waits for bob.
 func TestWhy(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	s.outside.breakOnly(charge.Name())
 	begin(s, transfer, "transfer-a", "bob", "attempt 4")
@@ -49,7 +49,7 @@ func TestWhy(t *testing.T) {
 
 // Many instances, and a history of 100,000 events with a single failure.
 func TestSize(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	var starts errgroup.Group
 	starts.SetLimit(256)
@@ -86,7 +86,7 @@ func TestSize(t *testing.T) {
 
 // All nodes restart with two activities swapped, and later with fitting code.
 func TestBadRelease(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	b := browse(t, s.url(""))
 	b.sees("h1", "Nothing needs you")
@@ -103,7 +103,7 @@ func TestBadRelease(t *testing.T) {
 
 // The leader of an instance dies, which also serves one of the pages.
 func TestLostLeader(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	must(t, s.Balanced(t.Context()))
 	begin(s, listen, "parcel", 20, "approved")
@@ -178,7 +178,7 @@ func (b *tab) showsEachEventOnce(s *shop, id history.InstanceID) {
 
 // A person without a mouse rewinds an order whose child has failed, in dark mode.
 func TestRepair(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	for _, id := range []string{"with-scripts", "without-scripts"} {
 		s.outside.breakOnly(label.Name())
@@ -218,7 +218,7 @@ func TestRepair(t *testing.T) {
 
 // New instances do not move the rows that somebody reads, and an update keeps the focus.
 func TestListStandsStill(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	begin(s, listen, "first", 1, "approved")
 	b := browse(t, s.url("instances"))

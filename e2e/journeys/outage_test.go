@@ -24,7 +24,7 @@ import (
 )
 
 func TestWorkerStartsWhileItsProviderIsDown(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a provider")
+	dose.ProofOnly(t, "starts three nodes and a provider")
 	provider, dir := javascript.StartProvider(t, "../..", `{"clients": [
 		{"client_id": "w", "client_secret": "right", "grant_types": ["client_credentials"], "response_types": [], "redirect_uris": []}]}`), t.TempDir()
 	rules := "issuers: [{name: corp, url: %q, audience: reprise, grants: {claims: {sub: w}, roles: {default: work}}}]"

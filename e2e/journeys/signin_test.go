@@ -28,7 +28,7 @@ import (
 
 // People sign in at a real provider, on another site. A load balancer gives each request to the next node.
 func TestSignInWithAProvider(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes, a provider and a browser")
+	dose.ProofOnly(t, "starts three nodes, a provider and a browser")
 	findBrowser(t)
 	front, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // A person without a mouse looks at steps. The choice stays while the instance moves on.
 func TestSteps(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	begin(s, place, "order-7", "lamp", "approved")
 	b := browse(t, s.url("instance?id=order-7&view=stack"))

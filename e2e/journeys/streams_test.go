@@ -59,7 +59,7 @@ func bindChat(r *reprise.Registry) {
 
 // A person watches an answer come, be retracted, and come again; across a restart of the page's node.
 func TestStreamPane(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	begin(s, chat, "chat-7", 6000, "approved")
 	b := browse(t, s.url("instance?id=chat-7"))
@@ -107,7 +107,7 @@ func TestStreamPane(t *testing.T) {
 
 // An instance can end and be replaced between two updates of its page. Then only the pane learns of the end.
 func TestStreamPaneAfterAnUnseenEnd(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	s.outside.breakOnly(answer.Name())
 	begin(s, chat, "chat-7", 1, "approved")

@@ -13,7 +13,7 @@ import (
 
 // The page shows the time of Tokyo. Read as UTC, it would be nine hours after the start.
 func TestTimeCopiedIntoAFilter(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	begin(s, batch, "import", 1, "")
 	b := browse(t, s.url("cluster"))

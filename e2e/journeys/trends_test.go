@@ -13,7 +13,7 @@ import (
 
 // A person starts an orchestration, finds it in the list, and sees it in the charts of another node.
 func TestStartAndTrends(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	now := browse(t, s.Nodes[1].ConsoleURL())
 	now.sees("#chart-started", "≥ 0")

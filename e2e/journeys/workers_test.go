@@ -41,7 +41,7 @@ func (s *shop) runWorkers(count int, release string, r *reprise.Registry) (stop 
 
 // A person watches Go workers come and go, and learns that an instance waits for one.
 func TestGoWorkers(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and a browser")
+	dose.ProofOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	code := browse(t, s.url("code"))
 	code.sees("#orchestrators", fulfil.Name())

@@ -76,11 +76,8 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 		n.WithParent++
 		return nil
 	}
-	if n.add(p, n.change.Guard); p.Plan == nil {
-		n.Unplanned++
-	}
-	switch {
-	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p):
+	n.add(p, n.change.Guard)
+	if p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
 		for _, child := range rewindways.KeptFailed(p.Plan) {
 			n.kept[child] = true
 		}
@@ -92,12 +89,6 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 				n.planned[s.Target] = true
 			}
 		}
-	case p.Plan == nil && rewindways.Refused(p) && !n.change.Undone.AllowsRepeats(): // release 0.5 has no objections
-		repeating := n.change
-		repeating.Undone = repeating.Undone.AllowRepeats()
-		if p, err = n.client.Preview(ctx, id, repeating); err == nil && !rewindways.Refused(p) {
-			n.NeedRepeats++
-		}
 	}
-	return err
+	return nil
 }

@@ -25,10 +25,6 @@ type Result struct {
 	MayPark int64 `json:"mayPark,omitempty"`
 	// Uncancels counts those without objections that would forget a cancellation.
 	Uncancels int64 `json:"uncancels,omitempty"`
-	// Unguarded counts the plans without a guard.
-	Unguarded int64 `json:"-"`
-	// Unplanned counts the previews that have no plan, as those of release 0.5.
-	Unplanned int64 `json:"-"`
 	// Parked is set if any of the runs is parked.
 	Parked bool `json:"-"`
 	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, and that are kept, each
@@ -75,9 +71,6 @@ func (n *Result) add(preview history.Preview, g *history.Guard) {
 	}
 	n.Unused = slices.DeleteFunc(n.Unused, func(d history.Decision) bool { return !slices.Contains(p.Unused, d) })
 	n.Parked = n.Parked || p.Stage == history.PlanParked
-	if !p.Guarded {
-		n.Unguarded++
-	}
 	if p.Uncancels && len(p.Objections) == 0 {
 		n.Uncancels++
 	}

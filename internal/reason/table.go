@@ -123,8 +123,9 @@ var table = []row{
 	{code: NeedsDecision, label: "decision", person: true,
 		advice: []Advice{{"See the choices, and whether other code would help", "why"}}},
 	{code: NoRoom, label: "crowded"},
-	// Hosts send it as a kind of LacksLocal, because leaders of release 0.5 park an instance for that.
-	{code: NeedsUpgrade, within: LacksLocal, label: "crowded", texts: []string{"*edition %s needs a newer format level: upgrade all nodes of the cluster"}},
+	// Stored rows have it as a kind of LacksLocal.
+	{code: NeedsUpgrade, within: LacksLocal, label: "crowded", texts: []string{"*edition %s needs a newer format level: upgrade all nodes of the cluster"},
+		says: "its code needs a newer format level: upgrade all nodes of the cluster"},
 	{code: OldWorker, within: LacksLocal, texts: []string{"*its %s needs a Go worker that was built with a newer release of Reprise"}, person: true,
 		advice: []Advice{{"Build a worker with the release of the nodes, and start it. The instance continues there by itself", "workers"}}},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
@@ -192,7 +193,7 @@ var table = []row{
 		texts: []string{"it waits for release %s, which knows its input but has left; other releases do not get it yet"}, advice: []Advice{
 			{"Start that release again on at least one {host}. The activity then begins at once", "workers"},
 			{Text: "Or wait: other releases of the same program get it five minutes after the last process of that release has ended. " +
-				"With reprise.Recommended(), they must know or ignore each field of the input; without it, they drop unknown fields"},
+				"They must know or ignore each field of the input"},
 		}},
 	{code: WorkersFull, within: Queued, texts: []string{"%s in the queue for the workers of its task hub"}, workers: true, advice: awaitWorkers},
 }

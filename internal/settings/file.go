@@ -57,7 +57,7 @@ func similarSetting(flags *pflag.FlagSet, key string) string {
 	bare := func(name string) string {
 		return strings.TrimSuffix(strings.NewReplacer("-", "", "_", "", " ", "").Replace(strings.ToLower(name)), "s")
 	}
-	advice := `"reprise help server" lists all`
+	advice := `remove it, or correct its name; "reprise help server" lists all`
 	flags.VisitAll(func(f *pflag.Flag) {
 		if isSetting(f) && bare(f.Name) == bare(key) {
 			advice = fmt.Sprintf("write %q", f.Name)

@@ -119,8 +119,7 @@ func plainList(typed string) (string, error) {
 	return strings.Join(items, ","), nil
 }
 
-// plainFilter is like [plainList], but refuses several lines. Release 0.3 reads only the first, and the same purge
-// must not delete more.
+// plainFilter is like [plainList], but refuses several lines. A stray line must not make a purge delete more.
 func plainFilter(typed string) (string, error) {
 	if strings.Contains(strings.TrimSpace(typed), "\n") {
 		return "", fmt.Errorf("%q has several lines; write it in one line, with commas", typed)

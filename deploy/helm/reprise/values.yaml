@@ -109,10 +109,9 @@ memory: 1Gi # request and limit of each pod, in Mi or Gi
 cpu: 500m # request
 cpuLimit: "" # of nodes, and of workers and jobs whose resources have none; empty: no limit
 
-# How long a node that stops waits for its own activities, and for those of workers. Edition 2 gives workers at least 30,
-# and the pods allow for that if settings.edition is 2. If only some task hubs have edition 2, set 30 for workers here.
+# How long a node that stops waits for its own activities, and for those of workers. Workers get at least 30.
 stopGraceSeconds: 15
-workerActivityGraceSeconds: 1
+workerActivityGraceSeconds: 30
 
 # zones: pods must spread evenly over zones, and prefer different machines. Machines without a zone get no pod.
 # hosts: pods must spread evenly over machines. none: no rule.

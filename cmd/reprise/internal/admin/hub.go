@@ -87,7 +87,6 @@ Limits apply to the whole cluster. Beyond one, clients cannot start orchestratio
 wait. What runs goes on.`,
 		Example: `  reprise hub set orders --retain-completed 30d --retain-failed 90d
   reprise hub set orders --open-instances 100000 --concurrent-activities 50
-  reprise hub set orders --edition 2
   reprise hub set --others --retain-completed forever`,
 		Args: cobra.MaximumNArgs(1),
 	}
@@ -107,8 +106,6 @@ wait. What runs goes on.`,
 			return cli.Usage("--inherit drops all settings, so it cannot be combined with --%s", changed[0].Name)
 		case len(args) > 0 && cli.IsUnitOf(s.Limits.StoredBytes, args[0]):
 			return cli.Usage("this would allow %d bytes to a task hub %q; write the size without a space, such as 10%[2]s", s.Limits.StoredBytes, args[0])
-		case len(args) > 0 && s.ParkNondeterministic && (args[0] == "true" || args[0] == "false"):
-			return cli.Usage("this would change a task hub %q; write --park-nondeterministic=%[1]s", args[0])
 		case !inherit && len(changed) == 0:
 			return cli.Usage("name at least one setting, such as --retain-completed 30d")
 		}
@@ -153,8 +150,6 @@ func settingFlags(s *history.HubSettings, encryptTo *[]string) *pflag.FlagSet {
 			f.Var((*settings.ByteSize)(to), name, row.Help)
 		case *int:
 			f.IntVar(to, name, 0, row.Help)
-		case *bool:
-			f.BoolVar(to, name, false, row.Help)
 		case *string:
 			if to == &s.EncryptTo {
 				f.StringArrayVar(encryptTo, name, nil, row.Help)
@@ -273,9 +268,7 @@ type hubJSON struct {
 	OpenInstances        int      `json:"openInstances"`
 	StoredBytes          int64    `json:"storedBytes"`
 	ConcurrentActivities int      `json:"concurrentActivities"`
-	ParkNondeterministic bool     `json:"parkNondeterministic,omitempty"`
 	KeepExecutions       int      `json:"keepExecutions,omitempty"`
-	Edition              int      `json:"edition,omitempty"`
 }
 
 func newHubJSON(h client.TaskHub) hubJSON {
@@ -285,8 +278,8 @@ func newHubJSON(h client.TaskHub) hubJSON {
 		RetainCompleted: stays(keep.Completed), RetainFailed: stays(keep.Failed),
 		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated), RetainEntities: stays(keep.Entities),
 		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
-		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities, ParkNondeterministic: h.Settings.ParkNondeterministic,
-		KeepExecutions: h.Settings.KeepExecutions, Edition: h.Settings.Edition,
+		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities,
+		KeepExecutions: h.Settings.KeepExecutions,
 	}
 }
 
@@ -307,12 +300,6 @@ func printHubs(p *cli.Program, output string, hubs []client.TaskHub) error {
 		}
 		if h.Settings.Deleted {
 			name += " (is being deleted)"
-		}
-		if n := h.Settings.Edition; n > 0 {
-			name += fmt.Sprintf(" (edition %d)", n)
-		}
-		if h.Settings.ParkNondeterministic || h.Settings.Edition >= 2 {
-			name += " (parks nondeterministic)"
 		}
 		if n := h.Settings.KeepExecutions; n > 0 {
 			name += fmt.Sprintf(" (keeps earlier executions: %d)", n)

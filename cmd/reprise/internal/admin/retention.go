@@ -126,9 +126,6 @@ func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []cl
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if cluster, err := c.Cluster(ctx); err == nil && cluster.FormatLevel < history.EffectsLevel { // only a hint: the change checks it
-		p.Note("--retain-entities needs release 0.5 on all nodes, and then \"reprise cluster upgrade\"")
-	}
 	for _, hub := range hubs[1:] {
 		if !change.affects(hub) {
 			continue
@@ -183,11 +180,10 @@ func countPurged(ctx context.Context, c *client.Client, f client.Filter) (int64,
 	}
 	f.WaitsFor = history.WaitsForCheck.String()
 	for in, err := range c.List(ctx, f) {
-		switch {
-		case errors.Is(err, client.ErrInvalid): // release 0.5 knows no steps to check
-		case err != nil:
+		if err != nil {
 			return 0, err
-		case in.KeptForCheck && n > 0: // it may have ended since the count
+		}
+		if in.KeptForCheck && n > 0 { // it may have ended since the count
 			n--
 		}
 	}

@@ -45,8 +45,6 @@ The command is refused while a node runs an older release, or is away.`,
 // levelOf returns a line about the format level of a cluster, and whether it can rise.
 func levelOf(d client.Cluster) string {
 	switch {
-	case d.FormatLevel == 0: // a node of release 0.0 answered
-		return ""
 	case d.NextFormatLevel == 0:
 		return fmt.Sprintf("Format level %d\n", d.FormatLevel)
 	case len(d.UpgradeWaitsFor) > 0:

@@ -14,13 +14,13 @@ import (
 
 // Flags of client commands whose variables need care.
 var (
-	// In a node's environment, these are the name of the node, the version of its image and the edition of a new cluster.
-	AmbiguousFlags = []string{"name", "version", "edition"}
+	// In a node's environment, these are the name of the node and the version of its image.
+	AmbiguousFlags = []string{"name", "version"}
 	// Both a node and a client command read these. Only zone means something else to each.
 	SharedFlags     = []string{"tls-ca", "tls-cert", "tls-key", "payload-key", "zone"}
 	confirmingFlags = []string{"yes", "force"}
 	// These change what a command does to instances, unseen on its command line.
-	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others", "guarded"}
+	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others"}
 	// These name the steps of one rewind. REPRISE_FROM may be meant for another command.
 	stepFlags = []string{"from", "run-again", "keep-failure", "keep-result", "ignore"}
 	// Without these, a change may reach other instances, or more.
@@ -32,9 +32,7 @@ var (
 // clientEnvironment sets the flags of a client command that are not on the command line from their variables,
 // and writes a note about each one that filters or confirms. It never drops a filter: it refuses instead.
 func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
-	// In release 0.5, a fork has no --dry-run, and its scripts must keep working.
-	forks := flags.Lookup("event") != nil && flags.Lookup("undone") != nil
-	changes := flags.Lookup("yes") != nil || flags.Lookup("dry-run") != nil && !forks
+	changes := flags.Lookup("yes") != nil || flags.Lookup("dry-run") != nil
 	// Only a filter on the command line makes a command change many instances.
 	byID := flags.Lookup("expect") != nil && !slices.ContainsFunc(Given(flags), settings.IsFilter)
 	var errs []error
@@ -54,7 +52,7 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 			Printf(notes, "reprise: %s has no effect on archives; put --encrypt-to on the command line\n", s.Name)
 		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
 		case name == "expect", name == "raise", name == "message-id", // the last would make all messages one
-			name == "dry-run" && forks, slices.Contains(stepFlags, name) && flags.Lookup("guarded") != nil:
+			slices.Contains(stepFlags, name) && flags.Lookup("run-again") != nil:
 			Printf(notes, "reprise: %s has no effect; put --%s on the command line\n", s.Name, name)
 		case slices.Contains(AmbiguousFlags, name) && nodeVariable() != "":
 			errs = append(errs, Usage("environment variable %s=%s would act as --%s of this command, but %s is set too, so it may describe the node\n"+

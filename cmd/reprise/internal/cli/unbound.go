@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +23,7 @@ func (p *Program) NoteUnboundIn(ctx context.Context, c *client.Client, d client.
 		}
 	}
 	workers, err := c.Workers(ctx)
-	if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
+	if err != nil {
 		return
 	}
 	if note := UnboundNote(d.Nodes, workers, name, waits); note != "" {

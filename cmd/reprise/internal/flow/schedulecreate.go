@@ -137,7 +137,6 @@ func (s *scheduleFlags) flags(cmd *cobra.Command) {
 	f.StringVar(&s.overlap, "overlap", "", "if the run before has not ended: `skip|queue|allow|cancel` (default skip)")
 	f.StringVar(&s.missed, "missed", "", "which times run after an outage or a pause: `latest|all|none` (default latest)")
 	span(&s.TooLate, "too-late", "a missed time does not run if it is older than this `time` (default any age)")
-	f.BoolVar(&s.KeepLastResult, "keep-last-result", false, "let retention spare the last completed run, as it does in edition 2")
 	span(&s.Jitter, "jitter", "start up to so much `time` later, differently each time")
 	f.StringVar(&s.from, "from", "", "first `time`, such as 2026-12-24 or 2026-12-24T08:00")
 	f.StringVar(&s.until, "until", "", "end of the schedule, as a `time`; a day counts as a whole")

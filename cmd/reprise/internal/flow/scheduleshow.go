@@ -44,9 +44,6 @@ func PrintSchedule(p *cli.Program, v schedule.View, now time.Time, here *time.Lo
 		missed += ", up to " + s.TooLate.String() + " late"
 	}
 	row("Missed", missed)
-	if s.KeepLastResult {
-		row("Retention", "spares the last result")
-	}
 	row("So far", countText(v))
 	if err := w.Flush(); err != nil {
 		return err

@@ -21,9 +21,9 @@ func CodeCommand(p *cli.Program) *cobra.Command {
 		Short: "Show which orchestrators and versions are still in use",
 		Long: `Count the orchestrations of the task hub that have not ended, by name and version.
 PARKED counts those of them that wait for code. WORKERS counts the connected workers
-that run them, if there are any. EDITIONS says which editions have open runs; it
-appears once a run has edition 2. SCHEDULES counts the schedules that will start it,
-if there are any.
+that run them, if there are any. OLD RULES counts the runs that began under old rules,
+if there are any; keep the code that only they need until they have ended or continued
+as new. SCHEDULES counts the schedules that will start it, if there are any.
 
 If a name has too many instances to read each, its counts begin with "at least". Then
 it may also have versions that are not shown.`,
@@ -37,11 +37,25 @@ it may also have versions that are not shown.`,
 			return err
 		}
 		if t.Output == "json" {
-			return p.PrintJSON(append([]history.CodeUse{}, uses...)) // not null
+			return p.PrintJSON(codeUsesJSON(uses))
 		}
 		return printCodeUses(p, uses)
 	})
 	return cmd
+}
+
+// codeUseJSON is a name and a version for programs.
+type codeUseJSON struct {
+	history.CodeUse
+	OldRules int64 `json:"oldRules,omitempty"`
+}
+
+func codeUsesJSON(uses []history.CodeUse) []codeUseJSON {
+	all := []codeUseJSON{} // not null
+	for _, u := range uses {
+		all = append(all, codeUseJSON{u, u.OldRules()})
+	}
+	return all
 }
 
 func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
@@ -57,9 +71,9 @@ func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
 	if withWorkers {
 		header += "\tWORKERS"
 	}
-	withEditions := slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Edition2 > 0 })
-	if withEditions {
-		header += "\tEDITIONS"
+	withOldRules := slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.OldRules() > 0 })
+	if withOldRules {
+		header += "\tOLD RULES"
 	}
 	withSchedules := slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Schedules > 0 })
 	if withSchedules {
@@ -71,8 +85,8 @@ func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
 		if withWorkers {
 			cli.Printf(w, "\t%d", u.Workers)
 		}
-		if withEditions {
-			cli.Printf(w, "\t%s", cmp.Or(u.Editions(), "-"))
+		if withOldRules {
+			cli.Printf(w, "\t%s", boundedCount(u.OldRules(), u.AtLeast))
 		}
 		if withSchedules {
 			cli.Printf(w, "\t%d", u.Schedules)

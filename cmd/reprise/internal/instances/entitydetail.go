@@ -35,7 +35,7 @@ func printEntity(p *cli.Program, e history.EntityDetail) error {
 	printOperations(w, "DUE", e.Scheduled, e.ScheduledCount)
 	printFailedSignals(w, e)
 	if e.Incomplete {
-		p.Note("some operations that wait may be missing: there are too many, or the cluster is not upgraded")
+		p.Note("some operations that wait may be missing: there are too many")
 	}
 	return w.Flush()
 }

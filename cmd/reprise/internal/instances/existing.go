@@ -16,13 +16,11 @@ import (
 // existing holds the flags that say what a start does if an instance has its ID.
 type existing struct {
 	once    bool
-	use     bool
 	replace string
 }
 
 func (e *existing) flags(f *pflag.FlagSet) {
 	f.BoolVar(&e.once, "once", false, "if a run of this orchestrator has the ID, use it and start nothing")
-	f.BoolVar(&e.use, "use-existing", false, "if an instance has the ID, use it and start nothing")
 	f.StringVar(&e.replace, "replace", "", "replace an instance that has the ID and one of these `STATUS,...`; ended: any that has ended")
 }
 
@@ -34,9 +32,6 @@ func (e *existing) options(f *pflag.FlagSet, id history.InstanceID) ([]client.St
 			return nil, cli.Usage("--once needs --id")
 		}
 		options = append(options, client.StartOnce(id))
-	}
-	if e.use {
-		options = append(options, client.UseExisting())
 	}
 	if !f.Changed("replace") {
 		return options, nil

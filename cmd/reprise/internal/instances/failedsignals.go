@@ -33,7 +33,7 @@ are kept for 7 days, at most 100 of one entity. "reprise dismiss" deletes them e
 With -o json, each line is a signal, with up to 128 KiB of its input.
 
 With --events, it lists the events that found no open run instead. Those are kept if their
-sender or the ended run has edition 2.`,
+sender or the ended run is Go code, and does not have old rules.`,
 		Example: "  reprise failed-signals\n  reprise failed-signals --prefix @account@ -o json\n  reprise failed-signals --events",
 		Args:    cobra.NoArgs,
 	}

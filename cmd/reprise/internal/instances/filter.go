@@ -69,7 +69,7 @@ func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 		if err != nil {
 			return out, cli.Usage("--waits-for: %w", err)
 		}
-		out.WaitsFor = wait.String() // older nodes know only this spelling
+		out.WaitsFor = wait.String()
 	}
 	for _, text := range f.status {
 		s, err := history.ParseStatus(text)

@@ -130,8 +130,8 @@ func printJob(p *cli.Program, j client.Job) error {
 	if j.NewIDs {
 		action += " under new IDs"
 	}
-	if j.Guard != nil {
-		action += " " + shell.Join(rewindways.Flags(client.Change{Undone: j.Undone, Guard: j.Guard}))
+	if flags := rewindways.Flags(client.Change{Undone: j.Undone, Guard: j.Guard}); len(flags) > 0 {
+		action += " " + shell.Join(flags)
 	}
 	row("Job", j.ID)
 	row("Action", action)

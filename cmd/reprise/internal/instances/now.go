@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -26,30 +27,55 @@ func NowCommand(p *cli.Program) *cobra.Command {
 		Long: `Show the instances and nodes that need a person, grouped by cause, the worst first.
 
 Give the example of a group to "reprise why", and its filter to "reprise list". The command
-is quick for any number of instances. If it could not check them all, it says so.`,
+is quick for any number of instances. If it could not check them all, it says so.
+
+While an upgrade of the cluster is not finished, a notice says that.`,
 		Example: "  reprise now\n  reprise now -o json",
 		Args:    cobra.NoArgs,
 	}
 	t.Flags(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		var notice string
+		var noticeErr error
+		var asking sync.WaitGroup // both calls wait for a node that hangs
+		asking.Go(func() { notice, noticeErr = upgradeNotice(ctx, c) })
 		o, err := c.Overview(ctx)
+		if asking.Wait(); err != nil || noticeErr != nil {
+			return cmp.Or(err, noticeErr)
+		}
+		workers, err := c.Workers(ctx)
 		if err != nil {
 			return err
 		}
-		workers, err := c.Workers(ctx)
-		if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
-			return err
-		}
 		if t.Output == "json" {
-			return p.PrintJSON(withGoWorkers(overviewJSON(o), workers))
+			all := withGoWorkers(overviewJSON(o), workers)
+			if notice != "" {
+				all["notice"] = notice
+			}
+			return p.PrintJSON(all)
 		}
 		text := cli.Layout(overviewText(o))
 		if summary := fleet.Summary(workers); summary != "" {
 			text += cli.Sprintf("Go workers: %s\n", summary)
 		}
+		if notice != "" {
+			text += cli.Sprintf("\n%s\n", notice)
+		}
 		return cli.Printf(p.Stdout, "%s", text)
 	})
 	return cmd
+}
+
+// upgradeNotice says what holds until an upgrade is finished. It is empty afterwards, and for a caller who may not
+// describe the cluster.
+func upgradeNotice(ctx context.Context, c *client.Client) (string, error) {
+	switch d, err := c.Cluster(ctx); {
+	case errors.Is(err, client.ErrDenied):
+		return "", nil
+	case err != nil || d.FormatLevel >= history.NewestLevel:
+		return "", err
+	}
+	return `The upgrade is not finished: runs follow the rules of release 0.6, and the cluster can still go back to it. "reprise cluster upgrade" finishes it.`, nil
 }
 
 // overviewJSON has filters as flags, and no nulls.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/reprise-run/reprise/client"
@@ -62,25 +61,6 @@ func printPreview(p *cli.Program, id history.InstanceID, preview history.Preview
 	for _, sentence := range preview.Consequences {
 		cli.Printf(w, "%s\n", sentence)
 	}
-	if preview.Plan != nil { // nodes of release 0.5 send none
-		cli.Printf(w, "%s", planText(id, preview.Plan))
-		return w.Flush()
-	}
-	if len(preview.RunsAgain) > 0 {
-		cli.Printf(w, "\nRUNS AGAIN\tINSTANCE\tTASK\tNOTE\n")
-	}
-	for _, r := range preview.RunsAgain {
-		var notes []string
-		if r.MayHaveActed {
-			notes = append(notes, "may have acted")
-		}
-		if r.Conditional {
-			notes = append(notes, "if the code calls it again")
-		}
-		cli.Printf(w, "%s\t%s\t%d\t%s\n", r.Activity, r.Instance, r.Task, cli.OrDash(strings.Join(notes, "; ")))
-	}
-	if preview.MoreRunAgain > 0 {
-		cli.Printf(w, "and %d more\n", preview.MoreRunAgain)
-	}
+	cli.Printf(w, "%s", planText(id, preview.Plan))
 	return w.Flush()
 }

@@ -122,7 +122,6 @@ func noteChecks(ctx context.Context, p *cli.Program, c *client.Client, f client.
 		return
 	}
 	switch n, err := c.Count(ctx, f); {
-	case errors.Is(err, client.ErrInvalid): // release 0.5 knows no steps to check
 	case err != nil:
 		p.Note("it is not known whether any of them has steps to check: %v", err)
 	case n > 0:

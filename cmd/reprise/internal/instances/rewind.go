@@ -44,9 +44,7 @@ After the rewind, the command waits a moment. It says whether the run goes on, h
 ended or needs a decision (exit code 8), or that this is not known yet. An end gives exit
 code 1, unless the run has completed, or has finished the cleanup of its cancellation.
 With -o json, "outcome" is goes-on, ended, needs-decision or unknown.
-Only "reprise wait" waits for the end.
-
-In editions 0 and 1, a run parks and the command waits only with --guarded, --from or a decision.`,
+Only "reprise wait" waits for the end.`,
 		Example: `  reprise rewind order-42 --dry-run
   reprise rewind order-42
   reprise rewind order-42 --keep-failure card.charge
@@ -84,10 +82,9 @@ In editions 0 and 1, a run parks and the command waits only with --guarded, --fr
 	return cmd
 }
 
-// guardFlags adds the flags of a guarded rewind. The result reads them; without any, the guard is nil.
+// guardFlags adds the flags for the point and the decisions of a rewind. The result reads them.
 func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
 	flags := cmd.Flags()
-	guarded := flags.Bool("guarded", false, "for editions 0 and 1: park the run before it repeats or replaces a step that has already run")
 	from := flags.String("from", "", "go back to this failed `step` or expired wait: its number in the plan, or its name")
 	steps := make(map[history.Choice]*[]string)
 	for _, choice := range history.Choices() {
@@ -100,11 +97,8 @@ func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
 				g.Decisions = append(g.Decisions, history.Decision{Choice: choice, Step: name})
 			}
 		}
-		switch implied := g.From != "" || len(g.Decisions) > 0; {
-		case g.From == "" && flags.Changed("from"):
+		if g.From == "" && flags.Changed("from") {
 			return nil, errors.New("--from is empty; name a step, or leave it out")
-		case !implied && !*guarded:
-			return nil, nil
 		}
 		return g, g.Validate()
 	}
@@ -139,7 +133,7 @@ func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
 	return showPreviewWith(r.p, r.t, id, preview, r.choices(ctx, id, preview))
 }
 
-// run rewinds one orchestration. Only the plan from before tells whether its edition guards it.
+// run rewinds one orchestration. The plan from before explains a refusal.
 func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 	preview, unread := r.c.Preview(ctx, id, r.change)
 	if errors.Is(unread, client.ErrUnavailable) {
@@ -149,35 +143,30 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 	if plan != nil {
 		warnUnused(r.p, plan.Unused)
 	}
-	guarded := r.change.Guard != nil || plan != nil && plan.Guarded
 	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
 	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
-	case refused && guarded && r.t.Output == "json": // scripts of release 0.5 expect no output
+	case refused && r.t.Output == "json":
 		return errors.Join(err, r.p.PrintJSON(preview))
 	case refused:
 		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, plan), r.choices(ctx, id, preview))
 	case errors.Is(err, client.ErrRefused):
 		r.noteParkedChildren(ctx, id)
-	case err != nil:
-	case guarded:
+	case err == nil:
+		if unread != nil {
+			r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
+		}
 		return r.report(ctx, id)
-	case plan != nil && rewindways.MayPark(plan):
-		r.p.Note("%s was rewound. A sub-orchestration is guarded, and may park for a decision; \"%s\" shows if it does", id, r.p.Hint(r.c, "why", string(id)))
-	case unread != nil:
-		r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
 	}
 	return err
 }
 
 // noteParkedChildren says how to reach the children for which a refused decision may have been meant.
 func (r rewind) noteParkedChildren(ctx context.Context, id history.InstanceID) {
-	if len(r.change.Guard.With().Decisions) == 0 {
+	if len(r.change.Guard.Decisions) == 0 {
 		return
 	}
 	f := client.Filter{Parent: id, WaitsFor: history.WaitsForDecision.String()}
-	if page, err := readPage(ctx, r.c, f, 1, nil); errors.Is(err, client.ErrInvalid) {
-		return // a node of release 0.5 does not know the filter, and nothing parks beside it
-	} else if err != nil {
+	if page, err := readPage(ctx, r.c, f, 1, nil); err != nil {
 		r.p.Note("could not look for parked sub-orchestrations: %v", err)
 	} else if len(page.Instances) > 0 {
 		r.p.Note("a decision for %s does not reach its parked sub-orchestrations; see their choices:\n  %s %s --dry-run", id, r.p.Hint(r.c, "rewind"), filterText(f))
@@ -190,13 +179,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	if plan == nil || r.t.Output == "json" {
 		return ""
 	}
-	try := func(change client.Change) (history.Preview, error) {
-		p, err := r.c.Preview(ctx, id, change)
-		if errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
-			return history.Preview{Refusal: err.Error()}, nil
-		}
-		return p, err
-	}
+	try := func(change client.Change) (history.Preview, error) { return r.c.Preview(ctx, id, change) }
 	given, refused := rewindways.Way{Run: id, Change: r.change}, rewindways.Refused(preview)
 	var ways []rewindways.Way
 	var err error

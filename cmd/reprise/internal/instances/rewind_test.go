@@ -22,7 +22,7 @@ func TestHistoryShowsRemovedSteps(t *testing.T) {
 	if text := out.String(); err != nil || strings.Count(text, "before the rewind") != 2 || !strings.Contains(text, "to undo charge") || strings.Contains(text, "\x1b") {
 		t.Errorf("%q, %v", text, err)
 	}
-	if !strings.Contains(out.String(), `guarded ignore="mail"`) {
+	if !strings.Contains(out.String(), `ignore="mail"`) {
 		t.Error(out.String())
 	}
 	if fields := fmt.Sprint(newEventJSON(7, e).Fields); !strings.Contains(fields, "name:refund") || !strings.Contains(fields, "undone:redo") {

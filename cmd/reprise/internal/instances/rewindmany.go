@@ -23,18 +23,12 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 	}
 	noteUndone(p, n, change.Undone)
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
-		switch {
-		case o == history.ObjectionUnguarded:
-			p.Note("%d of them would be refused: %s; add --guarded", n.Objections[o], rewindways.ObjectionText(o))
-		case o != history.ObjectionUndone:
+		if o != history.ObjectionUndone {
 			p.Note("%d of them would be refused: %s", n.Objections[o], rewindways.ObjectionText(o))
 		}
 	}
-	if n.NeedRepeats > n.Objections[history.ObjectionUnguarded]+n.Objections[history.ObjectionCanceled] {
+	if n.NeedRepeats > n.Objections[history.ObjectionCanceled] {
 		p.Note("in all, %d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
-	}
-	if n.Unplanned > 0 && len(n.Steps) > 0 {
-		p.Note("%d of them have no plan, so the table lacks their steps; plans and guards need a finished upgrade", n.Unplanned)
 	}
 	if n.Uncancels > 0 {
 		p.Note("%d of them were canceled, and would forget that and do the rest of their work", n.Uncancels)
@@ -150,9 +144,6 @@ func counted(n int64, one, many string) string {
 // reportParked says how many orchestrations have parked since a job began. If it has matched any of them, the error
 // is [cli.ErrNeedsDecision].
 func (r rewind) reportParked(ctx context.Context, job client.Job, matched map[history.InstanceID]bool) error {
-	if guarded, err := r.mayBeGuarded(ctx, job.Filter); err != nil || !guarded {
-		return err
-	}
 	inHub := client.Filter{Status: []history.Status{history.Running}, WaitsFor: history.WaitsForDecision.String(), Changed: client.Period{From: job.Created}}
 	running := job.Filter
 	running.Status, running.Changed, running.Completed, running.WaitsFor, running.Failure = inHub.Status, inHub.Changed, client.Period{}, "", ""
@@ -188,18 +179,4 @@ func (r rewind) reportParked(ctx context.Context, job client.Job, matched map[hi
 		return fmt.Errorf("%s %w; see the choices:\n%s", counted(own, "of them is parked, and", "of them are parked, and each"), cli.ErrNeedsDecision, choices(parked))
 	}
 	return nil
-}
-
-// mayBeGuarded reports whether any of the rewound orchestrations can park for a decision.
-func (r rewind) mayBeGuarded(ctx context.Context, f client.Filter) (bool, error) {
-	if r.change.Guard != nil || f.WaitsFor == history.WaitsForDecision.String() {
-		return true, nil
-	}
-	switch hub, err := r.c.TaskHub(ctx); {
-	case errors.Is(err, client.ErrRefused): // the cluster is too old for settings
-	case err != nil || hub.Settings.Edition >= 2:
-		return err == nil, err
-	}
-	uses, err := r.c.CodeInUse(ctx)
-	return slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Edition2 > 0 && (f.Name == "" || u.Name == f.Name) }), err
 }

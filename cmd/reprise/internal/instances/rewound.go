@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
-// The outcomes of a guarded rewind. Scripts read them.
+// The outcomes of a rewind. Scripts read them.
 const (
 	goesOn        = "goes-on"
 	hasEnded      = "ended"
@@ -20,7 +20,7 @@ const (
 	notKnown      = "unknown"
 )
 
-// rewound says what has become of a run after a guarded rewind.
+// rewound says what has become of a run after a rewind.
 type rewound struct {
 	Outcome string `json:"outcome"`
 	// Instance is the run, or its sub-orchestration that needs a decision.

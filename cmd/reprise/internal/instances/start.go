@@ -38,7 +38,6 @@ If an instance has the ID, live or ended, the start is refused (exit code 5), un
 these flags is given:
 
   --once                use that instance if it is a run of NAME; the start can be repeated safely
-  --use-existing        use that instance, even if it is a run of another orchestrator
   --replace STATUS,...  replace it if it has one of these statuses; "ended" stands for all
                         statuses of ended instances, and a live one is terminated first
 
@@ -128,7 +127,7 @@ instance waits until a worker or a node with the code connects.`,
 			options = append(options, client.WithTimeout(within))
 		}
 		if f.Changed("inputs") {
-			for _, single := range []string{"input", "id", "wait", "once", "replace", "use-existing"} {
+			for _, single := range []string{"input", "id", "wait", "once", "replace"} {
 				if f.Changed(single) {
 					return cli.Usage("--inputs and --%s do not go together", single)
 				}
@@ -150,7 +149,7 @@ instance waits until a worker or a node with the code connects.`,
 			return err
 		}
 		if len(ifExists) > 0 && !f.Changed("id") {
-			p.Note("without --id, each start makes a new instance; --use-existing and --replace have no effect")
+			p.Note("without --id, each start makes a new instance; --replace has no effect")
 		}
 		var started client.Handle[reprise.Raw]
 		code, options := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](args[0]), append(options, ifExists...)

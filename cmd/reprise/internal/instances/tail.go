@@ -185,11 +185,8 @@ func outcomeWithoutStream(ctx context.Context, c *client.Client, id history.Inst
 	return c.Outcome(in)
 }
 
-// streamsOf returns the streams of an instance. A cluster that is too old for the question has none.
+// streamsOf returns the streams of an instance.
 func streamsOf(ctx context.Context, c *client.Client, id history.InstanceID) ([]eventjson.Stream, error) {
 	all, err := c.Streams(ctx, id)
-	if errors.Is(err, client.ErrRefused) {
-		return nil, nil
-	}
 	return eventjson.StreamsOf(all), err
 }

@@ -32,7 +32,7 @@ that only this release declares.
 --undo lets the release take work again. While its runs wait, it must be the canary, so
 that they stay with it: run "reprise canary RELEASE 0" first.
 
-Runs of editions 0 and 1 do not wait, but move at once.`,
+Runs that began under old rules do not wait, but move at once.`,
 		Example: "  reprise withdraw v2\n  reprise withdraw v2 --move\n  reprise withdraw v2 --undo",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || history.ReleaseName(args[0]) == "" {
@@ -48,7 +48,7 @@ Runs of editions 0 and 1 do not wait, but move at once.`,
 	cmd.Flags().BoolVar(&undo, "undo", false, "let the release take work again")
 	cmd.Flags().BoolVar(&move, "move", false, "also let other releases take all its runs")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work, and its runs wait for --move or --undo. Runs of editions 0 and 1 move at once"
+		release, change, state := history.ReleaseName(args[0]), c.WithdrawRelease, "is withdrawn: its workers get no work, and its runs wait for --move or --undo. Runs that began under old rules move at once"
 		if undo {
 			change, state = c.ReadmitRelease, "is not withdrawn"
 		} else if move {

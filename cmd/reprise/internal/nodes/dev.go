@@ -38,7 +38,7 @@ and can never be part of a cluster. "reprise server --dev" is the same with all 
 		f := all.Lookup(name)
 		f.DefValue, _ = value, f.Value.Set(value) // the values are valid
 	}
-	for _, name := range []string{"api-addr", "data-dir", "edition", "http", "http-allow", "http-allow-private", "log-level", "payload-key"} {
+	for _, name := range []string{"api-addr", "data-dir", "http", "http-allow", "http-allow-private", "log-level", "payload-key"} {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 	all.Lookup("data-dir").Usage = "`directory` that keeps the data for the next start (default: in memory)"

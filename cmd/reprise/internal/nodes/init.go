@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/settings"
 	"github.com/reprise-run/reprise/internal/shell"
 )
@@ -21,7 +20,6 @@ func InitCommand(p *cli.Program) *cobra.Command {
 	var dir, step string
 	var zones, balancers []string
 	var add, renew, newKeys bool
-	var edition int
 	cmd := &cobra.Command{
 		Use:   "init [NAME=]HOST[:PORT]...",
 		Short: "Write the certificates, keys and settings for a new cluster",
@@ -49,9 +47,6 @@ authority out of each ca.crt.`,
   reprise init --renew --new-keys
   reprise init --new-authority trust`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if edition != 0 && (add || renew || step != "") {
-				return errors.New("--edition is for a new cluster; change an existing one with \"reprise hub set --edition\"")
-			}
 			if newKeys && !renew {
 				return errors.New("--new-keys needs --renew")
 			}
@@ -67,7 +62,7 @@ authority out of each ca.crt.`,
 			if len(args) == 0 && !renew {
 				return errors.New("want the name or IP address of each host, such as: reprise init 10.0.0.1 10.0.0.2 10.0.0.3")
 			}
-			return history.HubSettings{Edition: edition}.Check()
+			return nil
 		},
 	}
 	f := cmd.Flags()
@@ -78,10 +73,9 @@ authority out of each ca.crt.`,
 	f.BoolVar(&renew, "renew", false, "replace the certificates of all nodes in --dir with ones for another year")
 	f.BoolVar(&newKeys, "new-keys", false, "with --renew: replace the keys of the nodes, too")
 	f.StringVar(&step, "new-authority", "", "take a `step` to replace the authority in --dir: trust, sign or finish")
-	settings.EditionFlag(f, &edition)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		plan, err := newClusterPlan(dir, balancers)
-		plan.newKeys, plan.edition = newKeys, edition
+		plan.newKeys = newKeys
 		switch {
 		case err != nil:
 		case step != "":

@@ -159,10 +159,6 @@ func (plan ClusterPlan) settingsOf(h plannedHost) string {
 	set("http", listen.address(httpOffset))
 	text.WriteString("\n# A node with an empty data directory only joins. \"reprise cluster create\" creates the cluster, once.\n")
 	text.WriteString("join: [" + strings.Join(join, ", ") + "]\n")
-	text.WriteString("# Its task hubs begin with the safe settings; \"reprise hub set\" changes them.\nrecommended: true\n")
-	if plan.edition != 0 {
-		text.WriteString("edition: " + strconv.Itoa(plan.edition) + "\n")
-	}
 	text.WriteString("\n")
 	set("tls-cert", path.Join(configDir, "node.crt"))
 	set("tls-key", path.Join(configDir, "node.key"))

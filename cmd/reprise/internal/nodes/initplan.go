@@ -27,7 +27,6 @@ type ClusterPlan struct {
 	balancers []string
 	local     bool // all hosts are loopback
 	newKeys   bool // a renewal replaces the keys
-	edition   int  // of its task hubs
 }
 
 type plannedHost struct {

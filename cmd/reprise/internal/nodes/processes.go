@@ -120,7 +120,7 @@ func (n *nodeProcess) kill() error {
 	return nil
 }
 
-// longestStopGrace is [cluster.Node.WorkerStopGrace] with default settings and a task hub of edition 2.
+// longestStopGrace is [cluster.Node.WorkerStopGrace] with default settings.
 const longestStopGrace = 2 * cluster.DefaultStopGrace
 
 // stopAll asks all nodes to stop and waits until they have ended. It kills a node that

@@ -84,11 +84,7 @@ func serve(ctx context.Context, p *cli.Program, s settings.Node, ready func(name
 	if err != nil {
 		return err
 	}
-	edition := 0                         // a server may have an old format level, and callers that send unknown fields
-	if s.Attached && s.SamplesPace > 0 { // a node of "demo" has neither
-		edition = 2
-	}
-	registry := reprise.NewRegistry(reprise.Edition(edition), reprise.WithLogger(config.Logger), reprise.WithCodec(codec))
+	registry := reprise.NewRegistry(reprise.WithLogger(config.Logger), reprise.WithCodec(codec))
 	if err := (&httpSettings{s.HTTPAllow, s.HTTPAllowPrivate}).bind(registry); err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/settings"
@@ -26,7 +25,7 @@ const maxUpNodes = 9
 
 // UpCommand returns "reprise up".
 func UpCommand(p *cli.Program) *cobra.Command {
-	var count, port, edition int
+	var count, port int
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "up",
@@ -43,7 +42,6 @@ you kill a node, the others take over its work, and it starts again after a few 
 	f.IntVar(&count, "nodes", 3, "number of nodes, each a process of its own")
 	f.StringVar(&dir, "data-dir", "reprise-data", "`directory` for the data of the cluster; created if missing")
 	f.IntVar(&port, "port", defaultPort, "port of the first node; the cluster uses up to 84 ports from there")
-	settings.EditionFlag(f, &edition)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if count < 1 || count > maxUpNodes {
 			return cli.Usage("--nodes %d: want 1 to %d", count, maxUpNodes)
@@ -51,12 +49,9 @@ you kill a node, the others take over its work, and it starts again after a few 
 		if last := port + 10*(maxUpNodes-1) + 3; port < 1 || last > 65535 {
 			return cli.Usage("--port %d: the cluster uses the ports from there up to %d, and all must be from 1 to 65535", port, last)
 		}
-		if err := (history.HubSettings{Edition: edition}).Check(); err != nil {
-			return cli.Usage("%w", err)
-		}
 		ctx, stop := untilStopSignal(cmd.Context())
 		defer stop()
-		return up(ctx, p, count, port, edition, dir)
+		return up(ctx, p, count, port, dir)
 	}
 	return cmd
 }
@@ -108,7 +103,7 @@ func upNodes(count, port int, dir string) []*nodeProcess {
 	return nodes
 }
 
-func up(ctx context.Context, p *cli.Program, count, port, edition int, dir string) (err error) {
+func up(ctx context.Context, p *cli.Program, count, port int, dir string) (err error) {
 	if err := makeIgnoredDir(dir); err != nil {
 		return cli.Usage("create the cluster's directory: %w", err)
 	}
@@ -117,7 +112,6 @@ func up(ctx context.Context, p *cli.Program, count, port, edition int, dir strin
 	var mu sync.Mutex // of both outputs
 	logs := func(n *nodeProcess) io.Writer { return &prefixed{mu: &mu, out: p.Stderr, prefix: n.name + " | "} }
 	for _, n := range nodes {
-		n.args = append(n.args, "--edition", strconv.Itoa(edition))
 		if err := n.start(logs(n)); err != nil {
 			return err
 		}

@@ -2,8 +2,8 @@
 {{- $declare := .Values.workers.declare | default dict }}
 {{- $part := mergeOverwrite (deepCopy .Values.workers) (pick $declare "podLabels" "podAnnotations") }}
 {{- /*
-A worker of release 0.4 does not end by itself, nor does a program that also serves something else. A deadline would
-fail the job, and with it the upgrade. After a probe that always fails, they get SIGTERM, and their exit code counts.
+A program that also serves something else does not end by itself. A deadline would fail the job, and with it the
+upgrade. After a probe that always fails, the program gets SIGTERM, and its exit code counts.
 */}}
 {{- $stop := dict "tcpSocket" (dict "port" 1) "initialDelaySeconds" (int ($declare.stopAfterSeconds | default 120)) "failureThreshold" 1 }}
 {{- $_ := set $part "livenessProbe" $stop -}}

@@ -76,8 +76,8 @@ spec:
       {{- include "reprise.podMetadata" $pod | nindent 6 }}
     spec:
       {{- include "reprise.pod" $pod | nindent 6 }}
-      {{- $editionGrace := ternary 30 0 (eq (int (get (default dict .Values.settings) "edition")) 2) }}
-      terminationGracePeriodSeconds: {{ add 15 (max $editionGrace .Values.stopGraceSeconds .Values.workerActivityGraceSeconds) }}
+      {{- /* A node that stops gives workers at least 30 seconds. */}}
+      terminationGracePeriodSeconds: {{ add 15 (max 30 .Values.stopGraceSeconds .Values.workerActivityGraceSeconds) }}
       {{- include "reprise.placement" $pod | indent 6 }}
       containers:
         - name: node

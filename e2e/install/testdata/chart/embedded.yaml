@@ -1,5 +1,5 @@
 # A user's service with given certificates, and with the values that the chart only passes on.
-image: registry.example.org/reprise:0.6.0
+image: registry.example.org/reprise:0.7.0
 embedded: {image: "registry.example.org/shop:1", command: [/usr/bin/shop], args: [Hello], ports: {shop: 8080}}
 tls: {secret: certificates}
 gossipKeySecret: keys

@@ -1,5 +1,5 @@
 # The server with cert-manager, and with all optional objects.
-image: registry.example.org/reprise:0.6.0
+image: registry.example.org/reprise:0.7.0
 tls: {issuer: {name: our-authority, kind: ClusterIssuer}}
 gossipKeySecret: keys
 accessSecret: keys

@@ -1,4 +1,4 @@
 # The least that the chart needs.
-image: reprise:0.6.0
+image: reprise:0.7.0
 insecure: true
 spread: none
