@@ -26,7 +26,7 @@ type CutPartition struct {
 	Slots []SlotRange
 	Node  string
 	Epoch uint64
-	// Position names the state. It is empty below format level 6.
+	// Position names the state.
 	Position []byte
 	// Since, if you set it to the Position of an earlier cut, asks [Client.ReadBackup] only for the changes since.
 	Since []byte

@@ -133,11 +133,6 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	if err := c.check(what); err != nil {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
-	if what.message && what.info.Operation != "signal" {
-		if err := c.checkMessageTags(ctx, what.info.MessageTags); err != nil {
-			return what.failed(err)
-		}
-	}
 	r := &repetition{Client: c, call: what, since: c.config.now()}
 	if what.identity {
 		r.id = newID()

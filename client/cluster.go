@@ -18,8 +18,8 @@ type Cluster struct {
 	Layout     uint64      `json:"layout"`
 	Nodes      []Node      `json:"nodes"`
 	Partitions []Partition `json:"partitions"`
-	// FormatLevel is the newest level of stored forms that the nodes write; 0 if a node of release
-	// 0.0 answered. NextFormatLevel is the level to which it can rise when all nodes support that;
+	// FormatLevel is the newest level of stored forms that the nodes write.
+	// NextFormatLevel is the level to which it can rise when all nodes support that;
 	// 0 if no node knows a newer one. UpgradeWaitsFor are the reasons why it cannot rise yet.
 	FormatLevel     int      `json:"formatLevel"`
 	NextFormatLevel int      `json:"nextFormatLevel,omitempty"`
@@ -46,8 +46,8 @@ type Node struct {
 	Labels         map[string]string `json:"labels,omitempty"`
 	Orchestrations []string          `json:"orchestrations"`
 	Activities     []string          `json:"activities"`
-	Entities       []string          `json:"entities"` // also empty if a node of an old version answered
-	Running        int64             `json:"running"`  // number of activities that run there now
+	Entities       []string          `json:"entities"`
+	Running        int64             `json:"running"` // number of activities that run there now
 	// ClockAhead is how far the node's clock is ahead of the median of all clocks; negative
 	// if it is behind, 0 if that is unknown. ClockWrong means that the difference is more than
 	// a second. Such a node does not lead partitions that another node can lead.

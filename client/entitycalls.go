@@ -51,8 +51,7 @@ func WithCallTrace(t history.Trace) CallEntityOption {
 }
 
 // AskEntity is like [CallEntity], with names and encoded values. A nil input means that there is none. An error of
-// the operation is in the result. Errors: [ErrFull] if too many operations wait for the entity; [ErrRefused] if the
-// cluster is not upgraded to release 0.4.
+// the operation is in the result. Error: [ErrFull] if too many operations wait for the entity.
 func (c *Client) AskEntity(ctx context.Context, id history.InstanceID, operation string, input history.Payload, opts ...CallEntityOption) (history.OperationResult, error) {
 	if err := history.ValidateEntityID(id); err != nil {
 		return history.OperationResult{}, fmt.Errorf("call: %w: %w", ErrInvalid, err)

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -18,11 +17,5 @@ func (c *Client) DescribeEntity(ctx context.Context, id history.InstanceID) (his
 	}
 	what := c.reads(id, "read", "read entity %q", id)
 	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.DescribeEntity, &reprisev1.DescribeEntityRequest{InstanceId: string(id)})
-	if !errors.Is(err, ErrNotSupported) {
-		return wire.EntityDetail(m), err
-	}
-	e, err := c.Entity(ctx, id) // the node has an older release
-	return history.EntityDetail{
-		ID: id, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog), Incomplete: true,
-	}, err
+	return wire.EntityDetail(m), err
 }

@@ -19,23 +19,13 @@ import (
 //
 //	client.StartOnce(id), client.ReplaceExisting(history.Failed)
 //
-// An empty ID is [ErrInvalid]. Below format level 7, the start is refused.
+// An empty ID is [ErrInvalid].
 func StartOnce(id history.InstanceID) StartOption {
 	return func(s *start) {
 		WithID(id)(s)
-		s.useExisting, s.once = true, true
+		s.once = true
 	}
 }
-
-// sameOrchestrator is the wire form of [StartOnce].
-const sameOrchestrator = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
-
-// UseExisting is like [StartOnce] for the ID of [WithID], but it also uses a run of another orchestrator. The start
-// then succeeds, although its own code never runs; the node logs and counts that. Prefer StartOnce.
-//
-// StartDetached, and a start with a message but without StartOnce, also succeed in that case. The metric
-// reprise_mismatched_starts_total counts all these starts, and each partition logs at most one a minute.
-func UseExisting() StartOption { return func(s *start) { s.useExisting = true } }
 
 // ReplaceExisting makes a start replace the instance that has the ID, if that has one of the
 // statuses. Without statuses, it replaces any instance that has ended. A live instance is
@@ -59,27 +49,16 @@ var (
 	liveStatuses  = []history.Status{history.Running, history.Pending, history.Suspended}
 )
 
-// expectsExisting reports whether an option says what to do with an instance that has the ID.
-func (s *start) expectsExisting() bool {
-	policy := s.reusePolicy()
-	return len(policy.GetUsedStatus())+len(policy.GetReplaceableStatus()) > 0
-}
-
 // reusePolicy returns what the node does if an instance has the ID. It is never nil, because
-// without a policy the node replaces an instance that has ended.
+// without a policy a node of release 0.6 may replace an instance that has ended.
 func (s *start) reusePolicy() *durabletask.OrchestrationIdReusePolicy {
-	if s.reuse != nil {
-		return s.reuse
-	}
 	// With this action, a node also replaces a live instance if its status is in the list.
 	m := &durabletask.OrchestrationIdReusePolicy{
 		Action:            durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE,
 		ReplaceableStatus: statusesToWire(s.replaced),
 	}
 	if s.once {
-		m.Action = sameOrchestrator
-	}
-	if s.useExisting {
+		m.Action = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
 		m.UsedStatus = statusesToWire(append(slices.Clone(liveStatuses), endedStatuses...))
 	}
 	return m
@@ -108,7 +87,7 @@ func (e *ExistsError) Unwrap() error { return ErrExists }
 
 // explain completes the error of a start.
 func (s *starting) explain(ctx context.Context, err error) error {
-	found := s.client.withExisting(ctx, s.id, s.client.withLevel(ctx, s.reusePolicy(), err))
+	found := s.client.withExisting(ctx, s.id, err)
 	exists, ok := errors.AsType[*ExistsError](found)
 	switch {
 	case !ok || !errors.Is(err, ErrOtherOrchestrator):
@@ -118,18 +97,6 @@ func (s *starting) explain(ctx context.Context, err error) error {
 	}
 	text := fmt.Sprintf("start %q: the ID belongs to a run of another orchestrator: %q, not %q; choose another ID", s.id, exists.Instance.Name, s.name)
 	return &callError{text, errors.Join(exists, ErrOtherOrchestrator)}
-}
-
-// withLevel names the cause if a node of release 0.5 has taken [StartOnce] for an invalid request. While the level is
-// unknown, the error is no [ErrInvalid] either: an outbox would give up its row.
-func (c *Client) withLevel(ctx context.Context, policy *durabletask.OrchestrationIdReusePolicy, err error) error {
-	if policy.GetAction() != sameOrchestrator || !errors.Is(err, ErrInvalid) {
-		return err
-	}
-	if old := c.needsLevel(ctx, history.EditionLevel, "StartOnce"); old != nil {
-		return fmt.Errorf("%w (%v)", old, err)
-	}
-	return err
 }
 
 // withExisting adds the existing instance to the error of a start, if the instance can be

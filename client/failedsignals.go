@@ -12,8 +12,7 @@ import (
 )
 
 // FailedSignals yields the kept signals whose operations have failed, of the entities whose ID begins with the prefix.
-// Those of one entity come together, the newest first. An error ends the loop. A cluster keeps failed signals once it
-// is upgraded to release 0.4. Before, it refuses the call.
+// Those of one entity come together, the newest first. An error ends the loop.
 //
 // A failed signal from any sender is kept for 7 days. A purge of the entity and the deletion of its task hub delete
 // it earlier; the operation "delete" does not. The count of an entity includes older signals that are no longer
@@ -24,9 +23,9 @@ func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) i
 	})
 }
 
-// DroppedEvents is like [Client.FailedSignals] for the events that found no open run, if their sender or the ended run
-// has edition 2. Entity is the ID to which an event was sent, Operation its name, and Input its data. Nothing delivers
-// it later. It is kept for 7 days, unless you dismiss it or purge the ID. The call needs format level 7.
+// DroppedEvents is like [Client.FailedSignals] for the events that found no open run.
+// Entity is the ID to which an event was sent, Operation its name, and Input its data. Nothing delivers
+// it later. It is kept for 7 days, unless you dismiss it or purge the ID.
 func (c *Client) DroppedEvents(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
 	return allFailed(func(cursor string) ([]history.FailedSignal, string, error) {
 		return c.DroppedEventsPage(ctx, prefix, cursor)
@@ -67,10 +66,7 @@ func (c *Client) DroppedEventsPage(ctx context.Context, prefix history.InstanceI
 	what := c.general("list", "list dropped events")
 	req := &reprisev1.ListFailedSignalsRequest{Prefix: string(prefix), Cursor: cursor, Events: true}
 	m, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.ListFailedSignals, req)
-	if events = wire.FailedSignals(m.GetSignals()); len(events) > 0 && events[0].Entity.IsEntity() {
-		return nil, "", fmt.Errorf("list dropped events: %w: the node is older than release 0.6", ErrNotSupported)
-	}
-	return events, m.GetNext(), err
+	return wire.FailedSignals(m.GetSignals()), m.GetNext(), err
 }
 
 // DismissFailedSignals deletes the signals of an entity that failed up to a time, so that they need nobody any more.

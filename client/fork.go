@@ -24,7 +24,7 @@ type Forked struct {
 // A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
 // and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] if a
 // fork cannot begin there, for example in a critical section or behind a step that a saga has undone, and
-// [ErrNotFound] if there is no such orchestration. From edition 1 on, a fork needs
+// [ErrNotFound] if there is no such orchestration. A fork of a Go run needs
 // [Client.ForkWith] and [history.Undone.AllowRepeats], because it may repeat or undo the steps of the other one.
 func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, fork history.InstanceID) (Forked, error) {
 	return c.ForkWith(ctx, id, event, ForkOptions{ID: fork})
@@ -34,7 +34,7 @@ func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, for
 type ForkOptions struct {
 	ID history.InstanceID // of the fork; empty: a random one
 	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
-	// the first of their results. From edition 1 on, add [history.Undone.AllowRepeats].
+	// the first of their results. For a Go run, add [history.Undone.AllowRepeats].
 	Undone history.Undone
 }
 
@@ -55,9 +55,6 @@ type ForkOptions struct {
 //   - A rewind of the fork goes back no further than to where the fork began.
 //   - Only the current execution can be forked, and the copied history can have at most 32 MiB as stored.
 func (c *Client) ForkWith(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (Forked, error) {
-	if err := c.checkRedo(ctx, id, o.Undone); err != nil {
-		return Forked{}, err
-	}
 	fork := o.ID
 	if fork == "" {
 		fork = history.InstanceID(newID())

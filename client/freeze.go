@@ -20,7 +20,7 @@ const freezePause = 200 * time.Millisecond
 // lets running activities end, and starts none. A backup then has all that the cluster has done.
 //
 // The freeze goes on if ctx ends first. It lasts until [Client.ThawCluster], also through restarts.
-// Error: [ErrRefused] if the format level is too low, or if somebody thaws the cluster meanwhile.
+// Error: [ErrRefused] if somebody thaws the cluster meanwhile.
 func (c *Client) FreezeCluster(ctx context.Context) error {
 	version, err := c.BeginFreeze(ctx)
 	if err != nil {

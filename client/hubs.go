@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -12,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/hubsettings"
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
@@ -53,35 +50,8 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 
 // SetTaskHub replaces the settings of a task hub. If fields are given, only these change, so somebody
 // else can change others at the same time. Nil settings let the task hub have those of all others again.
-// The empty name stands for all task hubs without settings of their own. Errors: [ErrRefused] or
-// [ErrNotSupported] if a node is too old.
+// The empty name stands for all task hubs without settings of their own. Error: [ErrInvalid].
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
-	needed, newest := 0, 0
-	for _, row := range hubsettings.Table {
-		newest = max(newest, row.Level)
-		if settings != nil && !row.In(settings).IsZero() {
-			needed = max(needed, row.Level)
-		}
-	}
-	if len(fields) > 0 || needed == 0 {
-		return c.setTaskHub(ctx, name, settings, fields)
-	}
-	// An older node would drop newer settings without notice, but it refuses their names. So name all that it knows.
-	for level := newest; ; level-- {
-		var known []history.HubField
-		for _, row := range hubsettings.Table {
-			if row.Level <= level {
-				known = append(known, history.HubField(row.Name))
-			}
-		}
-		err := c.setTaskHub(ctx, name, settings, known)
-		if level == needed || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNotSupported) {
-			return err
-		}
-	}
-}
-
-func (c *Client) setTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields []history.HubField) error {
 	what := c.general("set-task-hub", "set task hub %q", name)
 	req := &reprisev1.SetTaskHubRequest{Name: string(name)}
 	if settings != nil {
@@ -94,18 +64,6 @@ func (c *Client) setTaskHub(ctx context.Context, name history.TaskHub, settings 
 		}
 	}
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.SetTaskHub, req)
-	var newest hubsettings.Setting
-	for _, row := range hubsettings.Table {
-		if row.Level > newest.Level && slices.Contains(fields, history.HubField(row.Name)) {
-			newest = row
-		}
-	}
-	if newest.Level >= history.EffectsLevel && errors.Is(err, ErrInvalid) && settings != nil && settings.Check() == nil {
-		// An older node only says that there is no such setting. If the level is unknown, that must do.
-		if old := c.needsLevel(ctx, newest.Level, "a setting of release "+newest.Release); errors.Is(old, ErrNotSupported) {
-			return fmt.Errorf("%w (%v)", old, err)
-		}
-	}
 	return err
 }
 
@@ -146,14 +104,14 @@ func (c *Client) EndCanary(ctx context.Context) error {
 }
 
 // WithdrawRelease takes all work from the Go workers of a release, also from those that connect later. Their running
-// attempts may finish. A canary loses its share, and can be ended or replaced at once. Its runs of edition 2 wait; see
-// [Client.MoveRuns]. Errors: [ErrInvalid], [ErrRefused].
+// attempts may finish. A canary loses its share, and can be ended or replaced at once. Its runs wait, unless they began
+// under old rules; see [Client.MoveRuns]. Errors: [ErrInvalid], [ErrRefused].
 func (c *Client) WithdrawRelease(ctx context.Context, release string) error {
 	return c.withdraw(ctx, c.general("withdraw-release", "withdraw release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release})
 }
 
 // ReadmitRelease undoes [Client.WithdrawRelease]. A canary does not get its share back.
-// Error: [ErrRefused] if it may have open or failed runs of edition 2, which other releases could then take. To keep
+// Error: [ErrRefused] if it may have open or failed runs, which other releases could then take. To keep
 // them, first make it the canary with a share of 0. To let them go, first call [Client.MoveRuns].
 func (c *Client) ReadmitRelease(ctx context.Context, release string) error {
 	return c.withdraw(ctx, c.general("readmit-release", "undo the withdrawal of release %q", release), &reprisev1.WithdrawReleaseRequest{Release: release, Undo: true})

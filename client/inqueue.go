@@ -1,10 +1,8 @@
 package client
 
 import (
-	"context"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	reprise "github.com/reprise-run/reprise"
@@ -16,8 +14,7 @@ import (
 // InQueue makes the orchestration wait for a place in the queue; see [reprise.Queue]. The start returns when the run stands
 // in line. The instance is pending until it has a place. The start also tells the cluster the limits of the queue.
 //
-// If the queue refuses the start, the error is [reprise.ErrQueueFull] and [ErrRefused], and there is no instance. A
-// node of release 0.3 answers with [ErrNotSupported].
+// If the queue refuses the start, the error is [reprise.ErrQueueFull] and [ErrRefused], and there is no instance.
 func InQueue(q reprise.Queue, key string) StartOption {
 	limits := q.Limits()
 	return func(s *start) {
@@ -39,11 +36,6 @@ func (s *start) checkQueue() error {
 	return s.queue.Validate()
 }
 
-// queued reports whether the request needs a node that knows queues.
-func queued(req *durabletask.CreateInstanceRequest) bool {
-	return req.GetQueue() != nil || history.QueueOfTags(req.GetTags()) != nil
-}
-
 // startIn returns the start that a prepared request has, or nil.
 func startIn(m proto.Message) *durabletask.CreateInstanceRequest {
 	if send, ok := m.(*reprisev1.SendMessageRequest); ok {
@@ -58,21 +50,4 @@ func dateLimits(m proto.Message) {
 	if q := startIn(m).GetQueue(); q.GetLimits() != nil {
 		q.Prepared = time.Now().UnixNano()
 	}
-}
-
-// startInstance makes the call for a start.
-func startInstance(ctx context.Context, conn *grpc.ClientConn, req *durabletask.CreateInstanceRequest, opts []grpc.CallOption) (*durabletask.CreateInstanceResponse, error) {
-	if queued(req) {
-		return reprisev1.NewQueuedStartServiceClient(conn).StartQueued(ctx, req, opts...)
-	}
-	return durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, req, opts...)
-}
-
-// executeInstance makes the call for a start that waits for the end.
-func executeInstance(ctx context.Context, conn *grpc.ClientConn, req *durabletask.CreateInstanceRequest, opts []grpc.CallOption) (*reprisev1.ExecuteInstanceResponse, error) {
-	m := &reprisev1.ExecuteInstanceRequest{Start: req}
-	if queued(req) {
-		return reprisev1.NewQueuedStartServiceClient(conn).ExecuteQueued(ctx, m, opts...)
-	}
-	return reprisev1.NewOrchestrationServiceClient(conn).ExecuteInstance(ctx, m, opts...)
 }

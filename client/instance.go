@@ -42,8 +42,7 @@ type Instance struct {
 	HistoryEvents int64
 	// Earlier are the executions before the current one whose histories the task hub keeps, oldest first.
 	Earlier []history.EarlierExecution
-	// Causes say why the instance stands still. Waiting has the same as text for people. Nodes of
-	// release 0.1 send only the text.
+	// Causes say why the instance stands still. Waiting has the same as text for people.
 	Causes  []history.Cause
 	Waiting []string
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
@@ -63,7 +62,7 @@ type Instance struct {
 	// there is no deadline.
 	Deadline time.Time
 	// CancelRequested is when a client or the parent canceled the orchestration; zero if
-	// that has not happened, or if the orchestration has ended. From edition 2 on, one that has completed anyway keeps it.
+	// that has not happened, or if the orchestration has ended. One that has completed anyway keeps it.
 	CancelRequested time.Time
 	CancelReason    string
 	// Suspended is when the instance was suspended, for SuspendReason; zero if it is not suspended.

@@ -24,7 +24,7 @@ type Call struct {
 	// Message is the name of the event or update that comes with a start; see [RunAndRaise].
 	Message string
 	// MessageTags go with an event or an update, also one that comes with a start, and are nil until an interceptor
-	// sets them. See [reprise.Orchestration.MessageTags]. They need format level 6, and may have
+	// sets them. See [reprise.Orchestration.MessageTags]. They may have
 	// [history.MaxMessageTagsBytes].
 	MessageTags map[string]string
 }

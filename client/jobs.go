@@ -55,10 +55,7 @@ func Exactly(n int) JobOption {
 //
 // A job for open orchestrations also changes those that come to match the filter while it runs.
 func (c *Client) StartJob(ctx context.Context, f Filter, change Change, opts ...JobOption) (id string, matched int64, err error) {
-	if err := c.checkFilter(ctx, f); err != nil {
-		return "", 0, err
-	}
-	if err := c.checkGuard(ctx, change.Guard); err != nil {
+	if err := checkFilter(f); err != nil {
 		return "", 0, err
 	}
 	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change)}

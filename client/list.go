@@ -106,7 +106,7 @@ func (c *Client) List(ctx context.Context, f Filter, opts ...ListOption) iter.Se
 // ListPage returns a page of the orchestrations that fit a filter, newest first. It has everything that
 // was acknowledged before the call.
 func (c *Client) ListPage(ctx context.Context, f Filter, opts ...ListOption) (Page, error) {
-	if err := c.checkFilter(ctx, f); err != nil {
+	if err := checkFilter(f); err != nil {
 		return Page{}, err
 	}
 	req := &reprisev1.ListInstancesRequest{Filter: wire.FromFilter(f)}
@@ -139,7 +139,7 @@ func (c *Client) Count(ctx context.Context, f Filter) (int64, error) {
 func (c *Client) CountBy(ctx context.Context, f Filter, by GroupBy) (map[string]int64, error) {
 	what := c.general("count", "count orchestrations")
 	what.long = true
-	if err := c.checkFilter(ctx, f); err != nil {
+	if err := checkFilter(f); err != nil {
 		return nil, err
 	}
 	req := &reprisev1.CountInstancesRequest{Filter: wire.FromFilter(f), By: string(by)}
@@ -150,40 +150,10 @@ func (c *Client) CountBy(ctx context.Context, f Filter, by GroupBy) (map[string]
 	return m.GetGroups(), err
 }
 
-// topLevelFormat is the first format level with [Filter].TopLevel.
-const topLevelFormat = 4
-
-// checkFilter refuses a filter that some nodes may not understand. A node of an older release would ignore
-// the new field, and so select too much.
-func (c *Client) checkFilter(ctx context.Context, f Filter) error {
-	level, what := 0, ""
-	switch {
-	case len(f.Where) > 0:
-		if _, err := tagfilter.Matcher(f.Where); err != nil {
-			return fmt.Errorf("%w: %w", ErrInvalid, err)
-		}
-		level, what = history.EffectsLevel, "a condition on a tag"
-	case f.TopLevel:
-		level, what = topLevelFormat, "a filter for top-level orchestrations"
+// checkFilter finds a bad condition on a tag without a call.
+func checkFilter(f Filter) error {
+	if _, err := tagfilter.Matcher(f.Where); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if f.Release != "" {
-		level, what = history.EditionLevel, "a filter by release"
-	}
-	return c.needsLevel(ctx, level, what)
-}
-
-// needsLevel returns [ErrNotSupported] if the cluster has a lower format level.
-func (c *Client) needsLevel(ctx context.Context, level int, what string) error {
-	if c.nodes.filterLevel.Load() >= int64(level) {
-		return nil
-	}
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	if cluster.FormatLevel < level {
-		return fmt.Errorf("%w: %s needs format level %d; finish the upgrade with \"reprise cluster upgrade\"", ErrNotSupported, what, level)
-	}
-	c.nodes.filterLevel.Store(int64(cluster.FormatLevel))
 	return nil
 }

@@ -52,8 +52,6 @@ type nodes struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
-	// filterLevel is a format level that the cluster is known to have reached; see [Client.checkFilter].
-	filterLevel atomic.Int64
 	// lastSent is the newest result of [Client.firstSent] for a message ID, in nanoseconds.
 	lastSent atomic.Int64
 	// stale is set if a call failed or a connection was replaced since the routes were requested.

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	reprise "github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 )
@@ -79,15 +78,13 @@ type start struct {
 	queue    *history.QueueEntry
 	queueErr error
 	// What happens if an instance has the ID; by default, the start fails.
-	replaced    []history.Status
-	useExisting bool
-	once        bool
-	reuse       *durabletask.OrchestrationIdReusePolicy // of [WithReuse]; nil: the fields above count
+	replaced []history.Status
+	once     bool
 }
 
 // WithID sets the instance ID. The default is random. If an instance has the ID, live or
-// ended, the start fails with [ErrExists], unless [UseExisting] or [ReplaceExisting] is given.
-// The empty ID stands for a random one. With those two options it is [ErrInvalid], because each
+// ended, the start fails with [ErrExists], unless [ReplaceExisting] is given; to use that
+// instance, see [StartOnce]. The empty ID stands for a random one. With ReplaceExisting it is [ErrInvalid], because each
 // repeated start would make a new instance.
 func WithID(id history.InstanceID) StartOption {
 	return func(s *start) { s.id, s.emptyID = id, id == "" }

@@ -137,8 +137,7 @@ type Receipt struct {
 // receipt succeeds and has no effect, even if the instance was purged. Interceptors see the operation "deliver".
 //
 // Errors: those of [Run], [Raise] and [Signal]; [ErrExpired] if the request was first sent more than
-// [history.ReceiptAge] ago. A node of release 0.3 answers with [ErrNotSupported], and a newer one with [ErrRefused]
-// until the cluster has [Prepared.FormatLevel]. The operation "send" without a start needs only release 0.5 and level 5.
+// [history.ReceiptAge] ago.
 func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	c = c.InTaskHub(p.TaskHub)
 	c.decrypts = nil // the payload is in its final form
@@ -152,32 +151,10 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
-	if err := c.checkMessageTags(ctx, c.wrap(req).GetEvent().GetTags()); err != nil {
-		return what.failed(err)
-	}
-	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
+	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
 		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10))
 		return conn.Invoke(ctx, method, req, reply, opts...)
 	})
-	return c.withLevel(ctx, startIn(req).GetOrchestrationIdReusePolicy(), err)
-}
-
-// FormatLevel returns the format level from which each node of a cluster takes the request.
-func (p Prepared) FormatLevel() (int, error) {
-	const receiptLevel = 5
-	_, req, _, err := p.unpack()
-	if err != nil {
-		return 0, fmt.Errorf("read the prepared request for %q: %w: %w", p.Instance, ErrInvalid, err)
-	}
-	event, _ := req.(*durabletask.RaiseEventRequest)
-	queue := wire.QueueEntry(startIn(req).GetQueue())
-	switch {
-	case startIn(req).GetOrchestrationIdReusePolicy().GetAction() == sameOrchestrator:
-		return history.EditionLevel, nil
-	case p.Operation == "send", len(event.GetTags()) > 0, queue != nil && queue.Limits.CountsAway():
-		return history.EffectsLevel, nil
-	}
-	return receiptLevel, nil
 }
 
 // unpack returns the gRPC method for the request, and its messages.

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -12,12 +11,7 @@ func (p Prepared) Queue() (name, key string) {
 	if err != nil {
 		return "", ""
 	}
-	start, _ := req.(*durabletask.CreateInstanceRequest)
-	if send, ok := req.(interface {
-		GetStart() *durabletask.CreateInstanceRequest
-	}); ok {
-		start = send.GetStart()
-	}
+	start := startIn(req)
 	if tagged := history.QueueOfTags(start.GetTags()); tagged != nil && start.GetQueue() == nil {
 		return tagged.Queue, tagged.Key
 	}

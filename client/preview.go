@@ -21,9 +21,6 @@ import (
 // A preview reserves nothing. The instance can move on before you act, and a limit of the task hub can still refuse
 // the change.
 func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Change) (history.Preview, error) {
-	if err := c.checkGuard(ctx, change.Guard); err != nil {
-		return history.Preview{}, err
-	}
 	what := c.reads(id, "preview", "preview %s of %q", change.Action, id)
 	what.long = change.Action == history.Rewind || change.Recursive // it reads a tree
 	req := &reprisev1.PreviewChangeRequest{InstanceId: string(id), Change: wire.FromChange(change)}
@@ -31,7 +28,7 @@ func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Chan
 	return wire.Preview(m), err
 }
 
-// PreviewFork is like [Client.Preview] for [Client.ForkWith]. A node of release 0.5 answers with [ErrNotSupported].
+// PreviewFork is like [Client.Preview] for [Client.ForkWith].
 func (c *Client) PreviewFork(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (history.Preview, error) {
 	what := c.reads(id, "preview", "preview fork of %q", id)
 	what.long = true // it reads the whole history

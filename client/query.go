@@ -57,7 +57,7 @@ func (c *Client) AskQuery(ctx context.Context, id history.InstanceID, name strin
 
 // Stack returns the lines of source code at which an orchestration and its coroutines wait. It is a query that
 // all Go code answers, so it changes nothing, and may need a replay. Errors: those of [Client.AskQuery]. It is
-// [ErrNoHandler] for workers of other SDKs, and for nodes and Go workers of release 0.4.
+// [ErrNoHandler] for workers of other SDKs.
 func (c *Client) Stack(ctx context.Context, id history.InstanceID) (stack history.Stack, _ error) {
 	answer, failure, err := c.AskQuery(ctx, id, history.StackQuery, nil)
 	switch {
@@ -81,8 +81,6 @@ func (c *Client) whyNoStack(ctx context.Context, id history.InstanceID, refusal 
 		return errors.Join(refusal, err)
 	case in.OnWorker:
 		return &callError{fmt.Sprintf("%q runs on a worker of another SDK, and only Go code can tell where it waits", id), ErrNoHandler}
-	case in.Status == history.Pending || in.Status.Ended() || in.Parked != "":
-		return refusal
 	}
-	return fmt.Errorf("%w; if the query is unknown: nodes and Go workers need a release after 0.4 for it", refusal)
+	return refusal
 }

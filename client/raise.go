@@ -22,14 +22,6 @@ func Raise[T any](ctx context.Context, c *Client, id history.InstanceID, e repri
 	return c.RaiseEvent(ctx, id, e.Name(), payload, opts...)
 }
 
-// checkMessageTags refuses tags that a node of release 0.4 could drop without a word.
-func (c *Client) checkMessageTags(ctx context.Context, tags map[string]string) error {
-	if len(tags) == 0 {
-		return nil
-	}
-	return c.needsLevel(ctx, history.EffectsLevel, "an event or an update with tags")
-}
-
 // RaiseOption configures [Raise].
 type RaiseOption func(*Call)
 

@@ -66,8 +66,8 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 	return err
 }
 
-// LetFail lets an orchestration fail that is parked for a panic ([reprise.Recommended] or [reprise.ParkOnPanic]), or
-// because of [history.HubSettings].ParkNondeterministic. Its code runs again and is not parked, so its sagas undo their
+// LetFail lets an orchestration fail that is parked for a panic, or because one of Microsoft's SDKs has found that
+// its code does not fit the history. Its code runs again and is not parked, so its sagas undo their
 // steps. If an update handler has panicked, only that update fails.
 //
 // LetFail returns when the request is committed. The error is [ErrStale] if the orchestration is not parked for one
@@ -82,7 +82,7 @@ func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
 // [history.LastListed] of the steps that you have seen: those that were listed later stay. The zero time is [ErrInvalid].
 //
 // The earlier executions that were kept for these steps are deleted. If no step is left, retention treats the run like
-// any other. The call needs format level 7.
+// any other.
 func (c *Client) DismissChecks(ctx context.Context, id history.InstanceID, until time.Time) error {
 	what := c.changes(id, "dismiss", "dismiss steps to check of %q", id)
 	req := &reprisev1.DismissFailedSignalsRequest{InstanceId: string(id), Until: wire.FromTime(until), Checks: true}

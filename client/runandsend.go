@@ -22,7 +22,7 @@ import (
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
 // refers to the run that accepted the event. With [WithID], that can be a run of another orchestrator.
 //
-// To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. In edition 2, that run also
+// To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. That run also
 // gets the event if the open one completes without taking it. So the handle's result does not say that the code
 // has taken the event; use [RunAndUpdate] for that.
 // To replace a run with another status deletes its failure, and the events that it has accepted and not handled.
@@ -45,8 +45,8 @@ func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orche
 }
 
 // RunAndUpdate is like [RunAndRaise] for an update, and waits for the reply; see [Update]. A new run stays if its code
-// refuses the update or fails it. Then the handle is valid beside the error. An update moves on to the next run in all
-// editions, and the handle then refers to that run.
+// refuses the update or fails it. Then the handle is valid beside the error. An update moves on to the next run,
+// too, and the handle then refers to that run.
 func RunAndUpdate[In, Out, U, R any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, u reprise.Update[U, R], in U, opts ...StartOption) (h Handle[Out], out R, err error) {
 	s, err := newSending(c, d, input, "input of update %q", u.Name(), in, opts)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Client) newSending(name string, input history.Payload, message string, 
 	case err != nil:
 		return nil, err
 	case s.emptyID || s.randomID && c.messageID != nil:
-		return nil, fmt.Errorf("start %q with %q: %w: the ID is empty, so each call would start another run; give WithID an ID", name, message, ErrInvalid)
+		return nil, fmt.Errorf("start %q with %q: %w: the ID is empty, so each call would start another run; give StartOnce an ID", name, message, ErrInvalid)
 	case slices.ContainsFunc(s.replaced, func(status history.Status) bool { return !status.Ended() }):
 		return nil, fmt.Errorf("start %q with %q: %w: an open run gets the message, so only ended ones can be replaced", s.id, message, ErrInvalid)
 	}

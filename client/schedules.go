@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
 	"math"
 	"time"
@@ -12,7 +11,6 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/cron"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -40,7 +38,7 @@ func ScheduledSignal[State, In, Out any](c *Client, e reprise.EntityRef[State], 
 }
 
 // LastResult returns the output of the completed run of a schedule with the latest scheduled time. ok is false if there
-// is none, or if all are purged; see [reprise.KeepLastResult]. A scheduled run gets it from an activity; see [From].
+// is none, or if all are purged; retention spares that run. A scheduled run gets it from an activity; see [From].
 //
 // A backfill of earlier times does not change the result. A Go worker needs the role read for this call.
 func LastResult[In, Out any](ctx context.Context, c *Client, name string, d reprise.Orchestrator[In, Out]) (out Out, ok bool, err error) {
@@ -107,34 +105,16 @@ func (c *Client) rememberedRun(ctx context.Context, name, orchestrator string) (
 // wrong with the new one. The text says what.
 func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 	_, err := ask(ctx, s.client, s.changes("create", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.CreateSchedule,
-		&reprisev1.CreateScheduleRequest{Spec: portableSpec(spec)})
-	return s.checkStored(ctx, spec, err)
+		&reprisev1.CreateScheduleRequest{Spec: wire.FromScheduleSpec(spec)})
+	return err
 }
 
 // Replace gives a schedule new settings, which apply to later times. It keeps its runs, and stays paused if
 // it is paused. If there is no schedule with the name, Replace creates one.
 func (s *Schedules) Replace(ctx context.Context, spec schedule.Spec) error {
 	_, err := ask(ctx, s.client, s.changes("replace", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ReplaceSchedule,
-		&reprisev1.ReplaceScheduleRequest{Spec: portableSpec(spec)})
-	return s.checkStored(ctx, spec, err)
-}
-
-// checkStored returns err, or says that a node of release 0.5 has dropped a setting.
-func (s *Schedules) checkStored(ctx context.Context, spec schedule.Spec, err error) error {
-	if err != nil || !spec.KeepLastResult {
-		return err
-	}
-	v, err := s.Get(ctx, spec.Name)
-	if err == nil && !v.Spec.KeepLastResult {
-		return fmt.Errorf("%w: schedule %q is stored, but does not keep its last result; replace it after the upgrade", ErrNotSupported, spec.Name)
-	}
+		&reprisev1.ReplaceScheduleRequest{Spec: wire.FromScheduleSpec(spec)})
 	return err
-}
-
-// portableSpec returns the message of a spec, in a spelling that also a node of release 0.3 reads rightly.
-func portableSpec(spec schedule.Spec) *reprisev1.ScheduleSpec {
-	spec.Cron = cron.Portable(spec.Cron)
-	return wire.FromScheduleSpec(spec)
 }
 
 // Get returns a schedule with its next times, its last runs, and warnings about its times.

@@ -28,8 +28,7 @@ func (c *Client) Start(ctx context.Context, name string, input history.Payload, 
 	return id, err
 }
 
-// start also returns with which execution the instance was started. That is empty if the node
-// is of an earlier version.
+// start also returns with which execution the instance was started.
 func (c *Client) start(ctx context.Context, name string, input history.Payload, opts []StartOption) (history.InstanceID, history.ExecutionID, error) {
 	s, err := c.newStart(name, input, opts)
 	if err != nil {
@@ -37,7 +36,7 @@ func (c *Client) start(ctx context.Context, name string, input history.Payload, 
 	}
 	var m *durabletask.CreateInstanceResponse
 	err = c.do(ctx, s.call("start"), func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
-		m, err = startInstance(ctx, conn, s.request(), opts)
+		m, err = durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 		return err
 	})
 	if err != nil {
@@ -65,11 +64,11 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 	began := time.Now()
 	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		if time.Since(began) > executeRepeats {
-			started, err := startInstance(ctx, conn, s.request(), opts)
+			started, err := durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 			m = &reprisev1.ExecuteInstanceResponse{ExecutionId: started.GetExecutionId()}
 			return err
 		}
-		m, err = executeInstance(ctx, conn, s.request(), opts)
+		m, err = reprisev1.NewOrchestrationServiceClient(conn).ExecuteInstance(ctx, &reprisev1.ExecuteInstanceRequest{Start: s.request()}, opts...)
 		return err
 	})
 	if err != nil {
@@ -97,10 +96,7 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	for _, opt := range opts {
 		opt(&s.start)
 	}
-	if s.once && s.reuse != nil {
-		return nil, fmt.Errorf("start %q: %w: StartOnce and WithReuse do not go together; use ReplaceExisting", name, ErrInvalid)
-	}
-	if s.emptyID && s.expectsExisting() {
+	if s.emptyID && (s.once || len(s.replaced) > 0) {
 		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give StartOnce or WithID an ID", name, ErrInvalid)
 	}
 	if s.id == "" {

@@ -20,9 +20,6 @@ func (c *Client) Timeline(ctx context.Context, id history.InstanceID, q timeline
 
 // TimelineOf is [Client.Timeline] for the current execution, or for one of [Instance].Earlier.
 func (c *Client) TimelineOf(ctx context.Context, id history.InstanceID, execution history.ExecutionID, q timeline.Query) (timeline.Timeline, error) {
-	if err := c.mayChoose(ctx, execution); err != nil {
-		return timeline.Timeline{}, err
-	}
 	what := c.reads(id, "timeline", "read timeline of %q", id)
 	req := &reprisev1.GetTimelineRequest{InstanceId: string(id), From: int64(q.From), To: int64(q.To), ExecutionId: string(execution)}
 	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetTimeline, req)
@@ -38,9 +35,6 @@ func (c *Client) HistoryLines(ctx context.Context, id history.InstanceID, q time
 
 // HistoryLinesOf is [Client.HistoryLines] for the current execution, or for one of [Instance].Earlier.
 func (c *Client) HistoryLinesOf(ctx context.Context, id history.InstanceID, execution history.ExecutionID, q timeline.LineQuery) (timeline.Lines, error) {
-	if err := c.mayChoose(ctx, execution); err != nil {
-		return timeline.Lines{}, err
-	}
 	what := c.reads(id, "history", "read history of %q", id)
 	req := &reprisev1.GetHistoryLinesRequest{
 		InstanceId: string(id), From: int64(q.From), Limit: int64(q.Limit), Match: strings.ToValidUTF8(q.Match, "?"), Failures: q.Failures,
@@ -52,14 +46,6 @@ func (c *Client) HistoryLinesOf(ctx context.Context, id history.InstanceID, exec
 		return c.decryptedLines(ctx, id, execution, q)
 	}
 	return page, err
-}
-
-// mayChoose refuses to name an execution to a node of release 0.4, which would answer for the current one.
-func (c *Client) mayChoose(ctx context.Context, execution history.ExecutionID) error {
-	if execution == "" {
-		return nil
-	}
-	return c.needsLevel(ctx, history.EffectsLevel, "the choice of an execution")
 }
 
 func isEncrypted(l timeline.Line) bool {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,11 +31,6 @@ func (c *Client) SafeToStopZone(ctx context.Context, zone string) (StopCost, err
 func (c *Client) safeToStop(ctx context.Context, subject string, req *reprisev1.SafeToStopRequest) (StopCost, error) {
 	what := c.general("safe-to-stop", "check whether %s can stop", subject)
 	m, err := ask(ctx, c, what, reprisev1.NewRepriseServiceClient, reprisev1.RepriseServiceClient.SafeToStop, req)
-	// Release 0.3 reads only the field for one node, and finds it empty.
-	if several := req.GetZone() != "" || len(req.GetNodes()) > 0 && !slices.Contains(req.GetNodes(), ""); several &&
-		errors.Is(err, ErrNoNode) && strings.Contains(err.Error(), `no such node: ""`) {
-		err = fmt.Errorf("check whether %s can stop: %w: the node that answered checks only one node at a time; ask a node of release 0.4 or later", subject, ErrRefused)
-	}
 	return StopCost{
 		Partitions: append([]string{}, m.GetPartitions()...), Code: append([]string{}, m.GetCode()...),
 		Activities: m.GetActivities(), AtMostOnce: m.GetAtMostOnce(),

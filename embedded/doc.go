@@ -1,6 +1,6 @@
 // Package embedded runs a Reprise node inside your program.
 //
-//	registry := reprise.NewRegistry(reprise.Edition(2))
+//	registry := reprise.NewRegistry()
 //	reprise.Bind(registry, shop.Fulfil, fulfil)
 //	node, err := embedded.Start(ctx, cluster.Config{Name: "n1", DataDir: "data/n1"}, registry)
 //	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,10 @@ const (
 	// The pauses between the attempts of a row double, from firstPause to longestPause.
 	firstPause, longestPause = 250 * time.Millisecond, 30 * time.Second
 )
+
+// isDue is the condition for a row that may be tried at the time $1. A time far ahead is from a clock that was wrong.
+// Releases 0.5 and 0.6 store later times in some rows: an untried row is due anyway, and the others 25 seconds late.
+var isDue = fmt.Sprintf(`(attempts = 0 OR due - $1 NOT BETWEEN 1 AND %d)`, 2*longestPause.Milliseconds())
 
 // delivery is the first rows of an instance, which a relay has claimed.
 type delivery struct {
@@ -103,7 +108,7 @@ func (s session) claim(found []int64, places, bytes int) (begun []*delivery, lef
 		c.receipt.Sent = time.UnixMilli(sent)
 		*byID[c.id] = c
 		return nil
-	}, `UPDATE {rows} SET sent = COALESCE(sent, $1), due = `+dueAt("$2")+`, attempts = attempts + 1 WHERE id {ids}
+	}, `UPDATE {rows} SET sent = COALESCE(sent, $1), due = $2, attempts = attempts + 1 WHERE id {ids}
 		RETURNING id, attempts, due, receipt, sent, operation, task_hub, instance, name, message`, now.UnixMilli(), now.Add(claimTime).UnixMilli())
 }
 
@@ -125,7 +130,6 @@ func (b *Outbox) judge(ctx context.Context, d *delivery, c *claimed) {
 	if c.attempts&(c.attempts-1) == 0 { // ever more seldom
 		b.log.Warn("failed to deliver a row of the outbox", "table", b.table, "row", c.id, "attempts", c.attempts, "error", d.failure)
 	}
-	b.renew(ctx, c, d.failure)
 	chans.Sleep(ctx, failureRest)
 }
 
@@ -153,7 +157,7 @@ func (s session) release(d *delivery) error {
 		c := unsent[0]
 		change, args := `refused = 1, due = 0`, []any{c.id, c.attempts, c.due, asText(d.failure.Error())}
 		if unsent = unsent[1:]; !d.refused {
-			change, args = `sent = $5, due = `+dueAt("$6"), append(args, c.receipt.Sent.UnixMilli(), d.retryAt.UnixMilli())
+			change, args = `sent = $5, due = $6`, append(args, c.receipt.Sent.UnixMilli(), d.retryAt.UnixMilli())
 			if len(s.retries) < maxNext {
 				s.retries = append(s.retries, retry{c.id, d.retryAt})
 			}
@@ -166,12 +170,12 @@ func (s session) release(d *delivery) error {
 	for _, c := range unsent {
 		ids = append(ids, c.id)
 	}
-	return s.among(ids, nil, `UPDATE {rows} SET attempts = 0, sent = NULL, due = `+dueAt("$1")+`
-		WHERE id {ids} AND attempts = 1 AND due = `+dueAt("$2"), s.now().UnixMilli(), d.until)
+	return s.among(ids, nil, `UPDATE {rows} SET attempts = 0, sent = NULL, due = $1
+		WHERE id {ids} AND attempts = 1 AND due = $2`, s.now().UnixMilli(), d.until)
 }
 
-// finalErrors are the refusals that are about the request itself. All others can pass, such as a full disk, a
-// missing role or a cluster that is not upgraded yet, and must not let a later row overtake.
+// finalErrors are the refusals that are about the request itself. All others can pass, such as a full disk or a
+// missing role, and must not let a later row overtake.
 var finalErrors = []error{
 	client.ErrExists, client.ErrNotFound, client.ErrEnded, client.ErrInvalid, client.ErrTooLarge, client.ErrExpired,
 	reprise.ErrQueueFull, reprise.ErrNoQueue,

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -27,8 +26,7 @@ import (
 // rolls back, waits for the codec, and calls do again.
 //
 // Each call in one activity needs a step name of its own, so in a loop, put the item's ID into the name. If an
-// attempt repeats a name that has succeeded, Once does not call do, and fails with [ErrStepRepeated]. In edition 0
-// without [WithStrictSteps], it returns the first result instead; that is logged, and counted in [RepeatedSteps].
+// attempt repeats a name that has succeeded, Once does not call do, and fails with [ErrStepRepeated].
 func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (T, error)) (T, error) {
 	return OnceWith(ctx, b, step, nil, do)
 }
@@ -140,36 +138,19 @@ func (b *Outbox) isRefusal(err error) bool {
 	return b.dialect == SQLite && errors.As(err, &sqlite) && (sqlite.Code()&0xff == busy || sqlite.Code()&0xff == constraint)
 }
 
-// ErrStepRepeated says that one attempt has called [Once] twice with one step name; see [WithStrictSteps].
+// ErrStepRepeated says that one attempt has called [Once] twice with one step name. It is not retried.
+// The error of Once also wraps [reprise.ErrOutcomeUnknown], because the first change stays.
 var ErrStepRepeated = reprise.NewError("reprise.step_repeated", "this attempt has used the name already, so a change was skipped; give each call a name of its own")
 
-// WithStrictSteps makes [Once] return [ErrStepRepeated] for a step that has succeeded in the same attempt. The error
-// is not retried. It also wraps [reprise.ErrOutcomeUnknown], because the first change stays. Activities of a
-// registry with [reprise.Recommended] need not ask for it.
-func WithStrictSteps() Option { return func(b *Outbox) { b.strictSteps = true } }
-
-// repeatedSteps belongs to the process, because activities often make an outbox for each attempt.
-var repeatedSteps atomic.Int64
-
-// RepeatedSteps returns how often [Once] was called in this process for a step that had succeeded in the same attempt.
-func RepeatedSteps() int64 { return repeatedSteps.Load() }
-
-// noteStep notes that a step has succeeded in the attempt, and reports it if that is not the first time.
+// noteStep notes that a step has succeeded in the attempt, and fails if that is not the first time.
 func (b *Outbox) noteStep(ctx context.Context, step string) error {
 	type doneStep struct {
 		db          *sql.DB
 		table, name string
 	}
-	if !attemptmarks.Set(ctx, doneStep{b.db, b.table, step}) {
-		return nil
-	}
-	count := repeatedSteps.Add(1)
-	if b.strictSteps || attemptmarks.IsStrict(ctx) {
+	if attemptmarks.Set(ctx, doneStep{b.db, b.table, step}) {
 		return reprise.NonRetryable(ErrStepRepeated)
 	}
-	a := reprise.Attempt(ctx)
-	b.log.Warn("skipped a change, because the attempt has used its step name already", "step", step, "activity", a.Name,
-		"taskhub", string(a.TaskHub), "instance", string(a.Instance), "count", count)
 	return nil
 }
 

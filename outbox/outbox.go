@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -26,20 +25,14 @@ type Outbox struct {
 	poll    time.Duration
 	now     func() time.Time
 	wake    chan struct{} // capacity 1
-	// strictSteps is set by [WithStrictSteps].
-	strictSteps bool
-	noOldRelays bool // see [WithoutOldRelays]
 	// These are the constants of the same names, except in tests.
 	firstTimeout, statementTimeout time.Duration
-	// level is a format level that the cluster is known to have reached.
-	level atomic.Int64
 	// turn has a value while a relay uses the database. It also protects the fields after it.
 	turn      chan struct{}
 	nextWrite time.Time
 	indexed   bool        // see [session.findIndex]
 	blockers  firstOfLane // see [session.unblocked]
 	retries   []retry     // at most maxNext
-	reserved  reservations
 }
 
 // Option configures an [Outbox].
@@ -49,15 +42,11 @@ type Option func(*Outbox)
 // followed by _results. Each cluster needs a table of its own. The name may begin with a schema, as in "shop.outbox".
 func WithTable(name string) Option { return func(b *Outbox) { b.table = name } }
 
-// WithLogger sets where the relay reports errors and refused rows, and [Once] repeated steps. The default is [slog.Default].
+// WithLogger sets where the relay reports errors and refused rows. The default is [slog.Default].
 func WithLogger(log *slog.Logger) Option { return func(b *Outbox) { b.log = log } }
 
 // WithPollInterval sets how often an idle relay looks for rows. The default is one second. See also [Outbox.Wake].
 func WithPollInterval(d time.Duration) Option { return func(b *Outbox) { b.poll = d } }
-
-// WithoutOldRelays promises that no relay of release 0.4 runs beside this one. The relay then does not write waiting
-// rows again and again to keep them from such relays.
-func WithoutOldRelays() Option { return func(b *Outbox) { b.noOldRelays = true } }
 
 // New returns the outbox in a database. New requests get the task hub, the codec and the interceptors of the
 // client. It calls neither the database nor the cluster.
@@ -156,14 +145,9 @@ func (b *Outbox) Add(ctx context.Context, tx Tx, p client.Prepared) error {
 	if bare || tx == nil || isPool(tx) {
 		return fmt.Errorf("outbox: %w: a %T is no transaction, so no rollback could undo the request; pass the *sql.Tx", client.ErrInvalid, tx)
 	}
-	now, due := b.now(), int64(0)
-	receipt, hasLane := newReceipt(p)
-	if hasLane || p.Operation == send {
-		due = now.Add(firstReserve).UnixMilli()
-	}
-	_, err = tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, due)
-		VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`),
-		receipt, now.UnixMilli(), p.Operation, string(p.TaskHub), string(p.Instance), asText(p.Name), p.Message, due)
+	_, err = tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message)
+		VALUES ($1, $2, $3, $4, $5, $6, $7)`),
+		newReceipt(p), b.now().UnixMilli(), p.Operation, string(p.TaskHub), string(p.Instance), asText(p.Name), p.Message)
 	if err != nil {
 		return fmt.Errorf("outbox: write %s %q for %q: %w", p.Operation, p.Name, p.Instance, err)
 	}

@@ -23,24 +23,22 @@ const (
 	statementTimeout = 30 * time.Second
 	// failureRest is how long a failed attempt keeps its place. It limits the load on the database in an outage.
 	failureRest = 100 * time.Millisecond
+	// maintainEvery is how often a relay looks for what others have done to the table.
+	maintainEvery = 10 * time.Second
 )
 
 // Relay delivers rows until ctx is done. Run it on every copy of the service. It uses one connection at a time, and
 // none while it waits for the cluster. It logs the errors of the database and of the cluster, and tries again.
 //
 // A long backlog puts load on the database, because the relay reads all of it to find rows that it has missed, with
-// pauses of up to 30 seconds. Without [WithoutOldRelays], it also writes some waiting rows again about every 30
-// seconds: starts into queues, and rows of [RunAndRaise] or with a message ID. See also the index of
-// [Outbox.Schema].
+// pauses of up to 30 seconds. See also the index of [Outbox.Schema].
 func (b *Outbox) Relay(ctx context.Context) {
 	b.report(ctx, b.maintain(ctx)) // first, so that nothing overtakes the rows that it takes back
 	// Rows that have failed get places of their own, so that they cannot hold up new ones.
 	var lines sync.WaitGroup
 	lines.Go(func() { b.newLine(untried).run(ctx, b.wake) })
 	lines.Go(func() { b.newLine(tried).run(ctx, nil) })
-	for ctx.Err() == nil {
-		b.report(ctx, b.keepReserved(ctx))
-		chans.Sleep(ctx, reserveEvery)
+	for chans.Sleep(ctx, maintainEvery) {
 		b.report(ctx, b.maintain(ctx))
 	}
 	lines.Wait()

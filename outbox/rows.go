@@ -76,7 +76,7 @@ func (b *Outbox) list(ctx context.Context, refused int, after int64, limit int) 
 // was refused as too old, it may have taken effect before, and then does so again. Error: [ErrNoRow].
 func (b *Outbox) Retry(ctx context.Context, id int64) error {
 	// The cluster repeats its refusal unless the time is later than the old one.
-	return b.changeRow(ctx, "retry refused", id, `UPDATE {rows} SET refused = 0, due = `+dueAt("$2")+`, attempts = attempts + 1,
+	return b.changeRow(ctx, "retry refused", id, `UPDATE {rows} SET refused = 0, due = $2, attempts = attempts + 1,
 		sent = CASE WHEN sent >= $2 AND sent < $3 THEN sent + 1 ELSE $2 END WHERE id = $1 AND refused = 1`,
 		b.now().UnixMilli(), b.now().Add(time.Hour).UnixMilli())
 }

@@ -27,13 +27,13 @@ const (
 // A lane is the starts with one task hub, queue and key. The table has no column for it, so it begins the receipt.
 const lane, inLane = `substr(receipt, 1, 25)`, `receipt LIKE '+%'`
 
-func newReceipt(p client.Prepared) (id string, hasLane bool) {
+func newReceipt(p client.Prepared) string {
 	queue, key := p.Queue()
 	if queue == "" {
-		return rand.Text(), false
+		return rand.Text()
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s", p.TaskHub, queue, key))
-	return fmt.Sprintf("+%x%s", sum[:12], rand.Text()), true
+	return fmt.Sprintf("+%x%s", sum[:12], rand.Text())
 }
 
 // search finds rows that wait for no other. It looks at new rows, at the successors of delivered ones, and at retries.

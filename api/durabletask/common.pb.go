@@ -735,8 +735,8 @@ func (x *OrchestrationState) GetQueueKey() string {
 	return ""
 }
 
-// RewindGuard makes a rewind guarded. It exists only in Reprise, and needs format level 7. Check that level first:
-// a node of release 0.5 ignores the message.
+// RewindGuard has the decisions for a rewind. It exists only in Reprise. A rewind without it is guarded, too, except
+// on a node of release 0.6. So send an empty one while a cluster is being upgraded.
 type RewindGuard struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// from is the number or the name of the failed step or expired wait to which the run goes back. It may be empty.

@@ -34,8 +34,7 @@ const (
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_ERROR     CreateOrchestrationAction = 0
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_IGNORE    CreateOrchestrationAction = 1
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE CreateOrchestrationAction = 2
-	// Reprise only: like TERMINATE, but an instance of another orchestrator refuses the start in any status. This is
-	// an action because a node of release 0.5 refuses an unknown one, and would ignore a field.
+	// Reprise only: like TERMINATE, but an instance of another orchestrator refuses the start in any status.
 	CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR CreateOrchestrationAction = 50001
 )
 
@@ -98,7 +97,7 @@ type CreateInstanceRequest struct {
 	RequestTime                *timestamppb.Timestamp      `protobuf:"bytes,10,opt,name=request_time,json=requestTime,proto3" json:"request_time,omitempty"`
 	// Reprise only: the orchestration is canceled if it runs for longer than this.
 	Timeout *durationpb.Duration `protobuf:"bytes,50001,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// Reprise only: where the run needs a place. Send it through QueuedStartService.
+	// Reprise only: where the run needs a place.
 	Queue         *QueueEntry `protobuf:"bytes,50020,opt,name=queue,proto3" json:"queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -220,8 +219,8 @@ func (x *CreateInstanceRequest) GetQueue() *QueueEntry {
 
 // OrchestrationIdReusePolicy lists the statuses in which an existing instance may be
 // replaced. In the old form, which has an action, it lists the statuses for the action. In any
-// other status the start fails with ALREADY_EXISTS. Without a policy, an instance that has
-// ended is replaced.
+// other status the start fails with ALREADY_EXISTS. Without a policy, it fails in
+// every status.
 type OrchestrationIdReusePolicy struct {
 	state             protoimpl.MessageState    `protogen:"open.v1"`
 	ReplaceableStatus []OrchestrationStatus     `protobuf:"varint,1,rep,packed,name=replaceable_status,json=replaceableStatus,proto3,enum=reprise.durabletask.v1.OrchestrationStatus" json:"replaceable_status,omitempty"`
@@ -706,7 +705,7 @@ type RewindInstanceRequest struct {
 	Reason     *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Reprise only: redo or keep, for steps that a saga has undone. Empty: refuse.
 	Undone string `protobuf:"bytes,50001,opt,name=undone,proto3" json:"undone,omitempty"`
-	// Reprise only.
+	// Reprise only: the decisions of an operator.
 	Guard         *RewindGuard `protobuf:"bytes,50002,opt,name=guard,proto3" json:"guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -145,7 +145,7 @@ type BackupPartition struct {
 	Node  string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	// epoch is that of the leader that took part in the cut.
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// position names this state of the partition. It is empty below format level 6.
+	// position names this state of the partition.
 	Position      []byte `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -401,7 +401,7 @@ type EndBackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Cut   uint64                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`
 	// stored_cluster_id is the cluster_id of the cut if the backup is complete in its store, and empty
-	// otherwise. Release 0.3 ignores it.
+	// otherwise.
 	StoredClusterId string `protobuf:"bytes,12,opt,name=stored_cluster_id,json=storedClusterId,proto3" json:"stored_cluster_id,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -242,8 +242,7 @@ type DescribeClusterResponse struct {
 	Layout     uint64       `protobuf:"varint,3,opt,name=layout,proto3" json:"layout,omitempty"`
 	Nodes      []*Node      `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Partitions []*Partition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// format_level is the newest level of stored forms that the nodes write; 0 if a node of release
-	// 0.0 answered.
+	// format_level is the newest level of stored forms that the nodes write.
 	FormatLevel int32 `protobuf:"varint,6,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
 	// next_format_level is the level to which the cluster can rise when all nodes support it; 0 if
 	// no node knows a newer one.
@@ -375,7 +374,7 @@ func (x *DescribeClusterResponse) GetFrozen() bool {
 	return false
 }
 
-// SafeToStopRequest has one of its fields set. Release 0.3 knows only node, and answers the others with NOT_FOUND.
+// SafeToStopRequest has one of its fields set.
 type SafeToStopRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1333,7 +1332,7 @@ type GetInstanceDetailResponse struct {
 	Deadline *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	// cancel_request is set if the orchestration was canceled and has not ended yet.
 	CancelRequest *CancelRequest `protobuf:"bytes,7,opt,name=cancel_request,json=cancelRequest,proto3" json:"cancel_request,omitempty"`
-	// causes say the same as waiting, for programs. Nodes of release 0.1 do not send them.
+	// causes say the same as waiting, for programs.
 	Causes []*Cause `protobuf:"bytes,8,rep,name=causes,proto3" json:"causes,omitempty"`
 	// untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []*Untaken `protobuf:"bytes,9,rep,name=untaken,proto3" json:"untaken,omitempty"`

@@ -153,7 +153,7 @@ type ListFailedSignalsRequest struct {
 	// cursor is next of the page before; empty for the first page.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// events lists the dropped events instead, which found no open run. Their operation is the name of the event.
-	// prefix is then how the IDs of orchestrations begin. Nodes before release 0.6 ignore it.
+	// prefix is then how the IDs of orchestrations begin.
 	Events        bool `protobuf:"varint,3,opt,name=events,proto3" json:"events,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -146,17 +146,12 @@ type TaskHubSettings struct {
 	ConcurrentActivities int64 `protobuf:"varint,9,opt,name=concurrent_activities,json=concurrentActivities,proto3" json:"concurrent_activities,omitempty"`
 	// encrypt_to has the public keys of age for which the archive is encrypted, separated by spaces.
 	EncryptTo string `protobuf:"bytes,30,opt,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"`
-	// park_nondeterministic parks an orchestration that one of Microsoft's SDKs wants to fail because its code does not
-	// fit the history.
-	ParkNondeterministic bool `protobuf:"varint,31,opt,name=park_nondeterministic,json=parkNondeterministic,proto3" json:"park_nondeterministic,omitempty"`
 	// retain_entities is for how long an idle entity stays. Not set: until somebody deletes it.
 	RetainEntities *durationpb.Duration `protobuf:"bytes,32,opt,name=retain_entities,json=retainEntities,proto3" json:"retain_entities,omitempty"`
 	// keep_executions is how many earlier executions an instance keeps when it continues as new, at most 10.
 	KeepExecutions int64 `protobuf:"varint,33,opt,name=keep_executions,json=keepExecutions,proto3" json:"keep_executions,omitempty"`
-	// edition is 0 or 2. Edition 2 has the safe behaviours for Microsoft's SDKs.
-	Edition       int64 `protobuf:"varint,34,opt,name=edition,proto3" json:"edition,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TaskHubSettings) Reset() {
@@ -259,13 +254,6 @@ func (x *TaskHubSettings) GetEncryptTo() string {
 	return ""
 }
 
-func (x *TaskHubSettings) GetParkNondeterministic() bool {
-	if x != nil {
-		return x.ParkNondeterministic
-	}
-	return false
-}
-
 func (x *TaskHubSettings) GetRetainEntities() *durationpb.Duration {
 	if x != nil {
 		return x.RetainEntities
@@ -276,13 +264,6 @@ func (x *TaskHubSettings) GetRetainEntities() *durationpb.Duration {
 func (x *TaskHubSettings) GetKeepExecutions() int64 {
 	if x != nil {
 		return x.KeepExecutions
-	}
-	return 0
-}
-
-func (x *TaskHubSettings) GetEdition() int64 {
-	if x != nil {
-		return x.Edition
 	}
 	return 0
 }
@@ -1099,7 +1080,7 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x05ended\x18\x05 \x01(\x03R\x05ended\x12\x18\n" +
 	"\adeleted\x18\x06 \x01(\bR\adeleted\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12*\n" +
-	"\x06canary\x18\b \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\xc3\x05\n" +
+	"\x06canary\x18\b \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\xa0\x05\n" +
 	"\x0fTaskHubSettings\x12D\n" +
 	"\x10retain_completed\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0fretainCompleted\x12>\n" +
 	"\rretain_failed\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fretainFailed\x12B\n" +
@@ -1111,11 +1092,9 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\fstored_bytes\x18\b \x01(\x03R\vstoredBytes\x123\n" +
 	"\x15concurrent_activities\x18\t \x01(\x03R\x14concurrentActivities\x12\x1d\n" +
 	"\n" +
-	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\x123\n" +
-	"\x15park_nondeterministic\x18\x1f \x01(\bR\x14parkNondeterministic\x12B\n" +
+	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\x12B\n" +
 	"\x0fretain_entities\x18  \x01(\v2\x19.google.protobuf.DurationR\x0eretainEntities\x12'\n" +
-	"\x0fkeep_executions\x18! \x01(\x03R\x0ekeepExecutions\x12\x18\n" +
-	"\aedition\x18\" \x01(\x03R\aedition\"\x13\n" +
+	"\x0fkeep_executions\x18! \x01(\x03R\x0ekeepExecutionsJ\x04\b\x1f\x10 J\x04\b\"\x10#R\x15park_nondeterministicR\aedition\"\x13\n" +
 	"\x11GetTaskHubRequest\";\n" +
 	"\x12GetTaskHubResponse\x12%\n" +
 	"\x03hub\x18\x01 \x01(\v2\x13.reprise.v1.TaskHubR\x03hub\"\x15\n" +

@@ -163,7 +163,7 @@ type Change struct {
 	NewIds bool `protobuf:"varint,6,opt,name=new_ids,json=newIds,proto3" json:"new_ids,omitempty"`
 	// undone is redo or keep, for steps that a saga has undone. For rewind.
 	Undone string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
-	// guard is for rewind.
+	// guard has the decisions of a rewind.
 	Guard         *durabletask.RewindGuard `protobuf:"bytes,8,opt,name=guard,proto3" json:"guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

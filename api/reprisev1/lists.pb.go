@@ -45,11 +45,9 @@ type InstanceFilter struct {
 	Failure string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
 	// top_level selects orchestrations whose parent is no orchestration.
 	TopLevel bool `protobuf:"varint,12,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
-	// where has more conditions on tags; all must hold. They need format level 6. With them, begin waits_for with
-	// "tag-conditions:", also if nothing follows. So a release that does not know this field refuses the filter.
+	// where has more conditions on tags; all must hold.
 	Where []*TagCondition `protobuf:"bytes,13,rep,name=where,proto3" json:"where,omitempty"`
-	// release selects orchestrations of which this release of the user's code has run a turn or an attempt. It needs format
-	// level 7. With it, begin waits_for with "by-release:", for the same reason, and before "tag-conditions:".
+	// release selects orchestrations of which this release of the user's code has run a turn or an attempt.
 	Release       string `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

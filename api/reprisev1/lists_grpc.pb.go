@@ -30,8 +30,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ListService finds orchestrations. The metadata is that of TaskHubSidecarService. Answers have
-// everything that was acknowledged before the call. If the cluster has an old format level, the calls
-// fail with FAILED_PRECONDITION.
+// everything that was acknowledged before the call.
 type ListServiceClient interface {
 	// ListInstances returns a page of the orchestrations that fit a filter, newest first.
 	ListInstances(ctx context.Context, in *ListInstancesRequest, opts ...grpc.CallOption) (*ListInstancesResponse, error)
@@ -72,8 +71,7 @@ func (c *listServiceClient) CountInstances(ctx context.Context, in *CountInstanc
 // for forward compatibility.
 //
 // ListService finds orchestrations. The metadata is that of TaskHubSidecarService. Answers have
-// everything that was acknowledged before the call. If the cluster has an old format level, the calls
-// fail with FAILED_PRECONDITION.
+// everything that was acknowledged before the call.
 type ListServiceServer interface {
 	// ListInstances returns a page of the orchestrations that fit a filter, newest first.
 	ListInstances(context.Context, *ListInstancesRequest) (*ListInstancesResponse, error)

@@ -29,7 +29,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// MessageService has calls of their own for these messages, so that an older node does not do half of one.
+// MessageService sends events, signals and updates with what the plain calls cannot say.
 type MessageServiceClient interface {
 	// SendMessage sends an event or a signal, and returns when it is committed.
 	SendMessage(ctx context.Context, in *SendMessageRequest, opts ...grpc.CallOption) (*SendMessageResponse, error)
@@ -69,7 +69,7 @@ func (c *messageServiceClient) SendUpdate(ctx context.Context, in *SendMessageRe
 // All implementations must embed UnimplementedMessageServiceServer
 // for forward compatibility.
 //
-// MessageService has calls of their own for these messages, so that an older node does not do half of one.
+// MessageService sends events, signals and updates with what the plain calls cannot say.
 type MessageServiceServer interface {
 	// SendMessage sends an event or a signal, and returns when it is committed.
 	SendMessage(context.Context, *SendMessageRequest) (*SendMessageResponse, error)

@@ -584,9 +584,10 @@ type CodeUse struct {
 	AtLeast bool `protobuf:"varint,5,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	// workers counts the connected workers that run it.
 	Workers int32 `protobuf:"varint,6,opt,name=workers,proto3" json:"workers,omitempty"`
-	// edition2 counts the open ones of edition 2.
+	// edition2 counts the open ones that have recorded the current rules.
 	Edition2 int64 `protobuf:"varint,7,opt,name=edition2,proto3" json:"edition2,omitempty"`
-	// no_edition counts those that have not begun, or whose code is not in Go. The others have edition 0 or 1.
+	// no_edition counts those that have not begun, or whose code is not in Go. The other open ones began
+	// under old rules.
 	NoEdition int64 `protobuf:"varint,8,opt,name=no_edition,json=noEdition,proto3" json:"no_edition,omitempty"`
 	// schedules counts the schedules that will start it, also paused ones.
 	Schedules     int64 `protobuf:"varint,9,opt,name=schedules,proto3" json:"schedules,omitempty"`

@@ -31,15 +31,13 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // OverviewService looks at a whole task hub, in a time that does not depend on the number of instances.
-// The metadata is that of TaskHubSidecarService. If the cluster has an old format level, the calls fail
-// with FAILED_PRECONDITION.
+// The metadata is that of TaskHubSidecarService.
 type OverviewServiceClient interface {
 	// GetOverview groups the instances that need a person by cause.
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(ctx context.Context, in *GetCodeInUseRequest, opts ...grpc.CallOption) (*GetCodeInUseResponse, error)
 	// ListWorkers returns the workers that are connected to any node, or may still answer.
-	// It works at each format level.
 	ListWorkers(ctx context.Context, in *ListWorkersRequest, opts ...grpc.CallOption) (*ListWorkersResponse, error)
 }
 
@@ -86,15 +84,13 @@ func (c *overviewServiceClient) ListWorkers(ctx context.Context, in *ListWorkers
 // for forward compatibility.
 //
 // OverviewService looks at a whole task hub, in a time that does not depend on the number of instances.
-// The metadata is that of TaskHubSidecarService. If the cluster has an old format level, the calls fail
-// with FAILED_PRECONDITION.
+// The metadata is that of TaskHubSidecarService.
 type OverviewServiceServer interface {
 	// GetOverview groups the instances that need a person by cause.
 	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(context.Context, *GetCodeInUseRequest) (*GetCodeInUseResponse, error)
 	// ListWorkers returns the workers that are connected to any node, or may still answer.
-	// It works at each format level.
 	ListWorkers(context.Context, *ListWorkersRequest) (*ListWorkersResponse, error)
 	mustEmbedUnimplementedOverviewServiceServer()
 }

@@ -30,8 +30,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// QueuedStartService has the calls that start an orchestration, under other names. A node of
-// release 0.3 would ignore the queue of a start. It does not know this service, and so refuses the call.
+// QueuedStartService has the calls that start an orchestration, under other names. The Go client of
+// release 0.6 calls them for a start into a queue. Other callers do not need them.
 type QueuedStartServiceClient interface {
 	// StartQueued is TaskHubSidecarService.StartInstance.
 	StartQueued(ctx context.Context, in *durabletask.CreateInstanceRequest, opts ...grpc.CallOption) (*durabletask.CreateInstanceResponse, error)
@@ -71,8 +71,8 @@ func (c *queuedStartServiceClient) ExecuteQueued(ctx context.Context, in *Execut
 // All implementations must embed UnimplementedQueuedStartServiceServer
 // for forward compatibility.
 //
-// QueuedStartService has the calls that start an orchestration, under other names. A node of
-// release 0.3 would ignore the queue of a start. It does not know this service, and so refuses the call.
+// QueuedStartService has the calls that start an orchestration, under other names. The Go client of
+// release 0.6 calls them for a start into a queue. Other callers do not need them.
 type QueuedStartServiceServer interface {
 	// StartQueued is TaskHubSidecarService.StartInstance.
 	StartQueued(context.Context, *durabletask.CreateInstanceRequest) (*durabletask.CreateInstanceResponse, error)

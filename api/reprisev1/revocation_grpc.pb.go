@@ -31,7 +31,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // RevocationService revokes certificates. Any node takes the calls, and each can be repeated.
-// Changes fail with FAILED_PRECONDITION below format level 6.
 type RevocationServiceClient interface {
 	// RevokeNode is RepriseService.RemoveNode, and revokes all certificates of the node's name.
 	RevokeNode(ctx context.Context, in *RevokeNodeRequest, opts ...grpc.CallOption) (*RevokeNodeResponse, error)
@@ -85,7 +84,6 @@ func (c *revocationServiceClient) ListRevocations(ctx context.Context, in *ListR
 // for forward compatibility.
 //
 // RevocationService revokes certificates. Any node takes the calls, and each can be repeated.
-// Changes fail with FAILED_PRECONDITION below format level 6.
 type RevocationServiceServer interface {
 	// RevokeNode is RepriseService.RemoveNode, and revokes all certificates of the node's name.
 	RevokeNode(context.Context, *RevokeNodeRequest) (*RevokeNodeResponse, error)

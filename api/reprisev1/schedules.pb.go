@@ -52,11 +52,9 @@ type ScheduleSpec struct {
 	// missed is for times that passed during an outage or a pause: latest, all or none. Empty: latest.
 	Missed string `protobuf:"bytes,13,opt,name=missed,proto3" json:"missed,omitempty"`
 	// too_late is how late a missed time may run. Not set: any time later.
-	TooLate *durationpb.Duration `protobuf:"bytes,14,opt,name=too_late,json=tooLate,proto3" json:"too_late,omitempty"`
-	// keep_last_result lets retention spare the completed run with the latest time, as edition 2 always does.
-	KeepLastResult bool `protobuf:"varint,15,opt,name=keep_last_result,json=keepLastResult,proto3" json:"keep_last_result,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	TooLate       *durationpb.Duration `protobuf:"bytes,14,opt,name=too_late,json=tooLate,proto3" json:"too_late,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScheduleSpec) Reset() {
@@ -185,13 +183,6 @@ func (x *ScheduleSpec) GetTooLate() *durationpb.Duration {
 		return x.TooLate
 	}
 	return nil
-}
-
-func (x *ScheduleSpec) GetKeepLastResult() bool {
-	if x != nil {
-		return x.KeepLastResult
-	}
-	return false
 }
 
 // ScheduleTarget is an orchestration to start, or an entity to signal.
@@ -1390,7 +1381,7 @@ var File_reprise_v1_schedules_proto protoreflect.FileDescriptor
 const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\n" +
 	"\x1areprise/v1/schedules.proto\x12\n" +
-	"reprise.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xfd\x04\n" +
+	"reprise.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\"\xeb\x04\n" +
 	"\fScheduleSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x126\n" +
@@ -1406,11 +1397,10 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06target\x18\v \x01(\v2\x1a.reprise.v1.ScheduleTargetR\x06target\x12\x18\n" +
 	"\aoverlap\x18\f \x01(\tR\aoverlap\x12\x16\n" +
 	"\x06missed\x18\r \x01(\tR\x06missed\x124\n" +
-	"\btoo_late\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atooLate\x12(\n" +
-	"\x10keep_last_result\x18\x0f \x01(\bR\x0ekeepLastResult\x1a7\n" +
+	"\btoo_late\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atooLate\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10R\x10keep_last_result\"\xd5\x01\n" +
 	"\x0eScheduleTarget\x12$\n" +
 	"\rorchestration\x18\x01 \x01(\tR\rorchestration\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +

@@ -32,7 +32,7 @@ type GetTimelineRequest struct {
 	// from and to select the steps that begin at these positions of the history, from 1. 0 is no bound.
 	From int64 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	To   int64 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
-	// execution_id is empty for the current execution. Nodes of release 0.4 ignore it.
+	// execution_id is empty for the current execution.
 	ExecutionId   string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -209,7 +209,7 @@ type GetHistoryLinesRequest struct {
 	Match string `protobuf:"bytes,4,opt,name=match,proto3" json:"match,omitempty"`
 	// failures selects lines with a failure.
 	Failures bool `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"`
-	// execution_id is empty for the current execution. Nodes of release 0.4 ignore it.
+	// execution_id is empty for the current execution.
 	ExecutionId   string `protobuf:"bytes,6,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -63,7 +63,6 @@ type Control struct {
 	unrefreshed pace          // of the log lines about sessions
 
 	secrets func() [][]byte               // for sessions; nil: none
-	strict  func() bool                   // see [Control.KeepCookiesStrict]; nil: never
 	revoked func(*x509.Certificate) error // nil: no certificate is
 
 	connections *connections // of clients

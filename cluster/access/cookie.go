@@ -43,10 +43,6 @@ func hintOf(d digest) hint {
 // encrypts, and all decrypt. Call it before the first request. The function must be safe for concurrent use.
 func (c *Control) EncryptSessionsWith(secrets func() [][]byte) { c.secrets = secrets }
 
-// KeepCookiesStrict keeps new sessions away from the links of other sites while a node of release 0.5 may get them,
-// which would not check such a link. Call it before the first request. The function must be safe for concurrent use.
-func (c *Control) KeepCookiesStrict(while func() bool) { c.strict = while }
-
 // sessionSecrets falls back on the secrets of the console's clients, because a single node needs no gossip key.
 func (c *Control) sessionSecrets() (all [][]byte) {
 	if c.secrets != nil {
@@ -103,15 +99,11 @@ func (c *Control) setSession(out http.ResponseWriter, r *http.Request, s session
 	return nil
 }
 
-// setParts replaces the cookies of a session. An empty text removes them. Lax ones come with a link from
+// setParts replaces the cookies of a session. An empty text removes them. They are lax, so they come with a link from
 // another site; [Web.guard] decides whether they count then.
 func (c *Control) setParts(out http.ResponseWriter, r *http.Request, text string, life time.Duration, secure bool) {
-	sameSite := http.SameSiteLaxMode
-	if text != "" && c.strict != nil && c.strict() {
-		sameSite = http.SameSiteStrictMode
-	}
 	put := func(name, value string, secure bool) {
-		cookie := &http.Cookie{Name: name, Value: value, Path: "/", MaxAge: -1, HttpOnly: true, SameSite: sameSite, Secure: secure}
+		cookie := &http.Cookie{Name: name, Value: value, Path: "/", MaxAge: -1, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: secure}
 		if value != "" {
 			cookie.MaxAge = int(life/time.Second) + 1
 		}
@@ -125,7 +117,6 @@ func (c *Control) setParts(out http.ResponseWriter, r *http.Request, text string
 		put(cookieName(name, secure), text[min(len(text), i*partBytes):min(len(text), (i+1)*partBytes)], secure)
 		put(cookieName(name, !secure), "", !secure)
 	}
-	put(tokenCookie, "", secure)
 }
 
 func cookieName(name string, secure bool) string {

@@ -14,12 +14,10 @@ import (
 const (
 	// flowCookie and a state name the cookie of a [flow], so each tab has its own.
 	flowCookie = "reprise-sign-in-"
-	// lastFlowCookie has a copy of the newest one. Nodes of release 0.5 read and write only this.
-	lastFlowCookie = "reprise-sign-in"
 	// flowSeconds is how long a person may take at the provider.
 	flowSeconds = 15 * 60
-	// maxToBytes and maxLastToBytes keep these cookies small enough.
-	maxToBytes, maxLastToBytes = 1500, 300
+	// maxToBytes keeps these cookies small enough.
+	maxToBytes = 1500
 	// maxOtherFlowsBytes limits the flows that a browser keeps beside a new one. About eight usual ones fit.
 	maxOtherFlowsBytes = 3500
 )
@@ -41,15 +39,13 @@ func (f flow) keep(out http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	f.setCookie(out, r, flowCookie+f.State, f.encode(maxToBytes), flowSeconds)
-	f.setCookie(out, r, lastFlowCookie, f.encode(maxLastToBytes), flowSeconds)
+	f.setCookie(out, r, flowCookie+f.State, f.encode(), flowSeconds)
 }
 
 // flowOf takes a sign-in that begins or ends over HTTPS only from a cookie that no other host can have planted.
-// If none has the state, it returns the newest.
 func flowOf(r *http.Request, state string) (f flow, ok bool) {
-	secure := overHTTPS(r) || slices.ContainsFunc(r.Cookies(), func(c *http.Cookie) bool { return strings.HasPrefix(c.Name, hostOnly+lastFlowCookie) })
-	found := append(r.CookiesNamed(cookieName(flowCookie+state, secure)), r.CookiesNamed(cookieName(lastFlowCookie, secure))...)
+	secure := overHTTPS(r) || slices.ContainsFunc(r.Cookies(), func(c *http.Cookie) bool { return strings.HasPrefix(c.Name, hostOnly+flowCookie) })
+	found := r.CookiesNamed(cookieName(flowCookie+state, secure))
 	if len(found) == 0 {
 		return f, false
 	}
@@ -61,14 +57,11 @@ func flowOf(r *http.Request, state string) (f flow, ok bool) {
 // forget leaves the flows of other tabs.
 func (f flow) forget(out http.ResponseWriter, r *http.Request) {
 	f.setCookie(out, r, flowCookie+f.State, "", -1)
-	if last, _ := flowOf(r, ""); last.State == f.State {
-		f.setCookie(out, r, lastFlowCookie, "", -1)
-	}
 }
 
-func (f flow) encode(toBytes int) string {
-	if len(f.To) > toBytes {
-		f.To, _, _ = bytes.Cut(f.To[:toBytes], []byte("?"))
+func (f flow) encode() string {
+	if len(f.To) > maxToBytes {
+		f.To, _, _ = bytes.Cut(f.To[:maxToBytes], []byte("?"))
 	}
 	text, _ := json.Marshal(f) // it has only texts
 	return base64.RawURLEncoding.EncodeToString(text)

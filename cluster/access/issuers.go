@@ -138,8 +138,6 @@ func (r *rules) allIssuers() []*issuer {
 	return r.issuers
 }
 
-func (c *Control) hasIssuers() bool { return c != nil && len(c.rules.Load().allIssuers()) > 0 }
-
 func (i *issuer) files() []*string {
 	return []*string{&i.source.CAFile, &i.source.TokenFile, &i.console.SecretFile}
 }

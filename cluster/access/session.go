@@ -51,10 +51,6 @@ func (w Web) browserCall(out http.ResponseWriter, r *http.Request, need Need) (C
 	}
 	s, ok := c.sessionOf(r)
 	if !ok {
-		// Another host can plant this cookie. But only a node of release 0.4 needs it, and that takes no file with issuers.
-		if cookie, err := r.Cookie(tokenCookie); err == nil && !(wantsHostOnly(r) && c.hasIssuers()) {
-			call.Token = cookie.Value
-		}
 		return call, session{}
 	}
 	err := s.refresh(r.Context(), c.rules.Load()) // after an error the session stays, because the issuer may come back

@@ -24,9 +24,6 @@ type Web struct {
 	Local bool
 }
 
-// tokenCookie holds a plain token. Nodes of release 0.4 set it, so it still counts.
-const tokenCookie = "reprise-token"
-
 // sameOrigin refuses requests that a page of another site makes in the name of a visitor. Programs
 // that are no browsers pass.
 var sameOrigin = http.NewCrossOriginProtection()

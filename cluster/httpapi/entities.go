@@ -74,5 +74,5 @@ func (h *Handler) sendSignal(ctx context.Context, c *call, req leader.SignalRequ
 	if req.Identity, err = c.identity(history.KindEntityOperationSignaled, req.Operation); err != nil {
 		return answer{}, err
 	}
-	return accepted, sendWithKey(&req.Identity, func() error { return h.node.Signal(ctx, req) })
+	return accepted, h.node.Signal(ctx, req)
 }

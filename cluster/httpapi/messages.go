@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/ended"
 	"github.com/reprise-run/reprise/internal/parse"
@@ -24,17 +23,7 @@ func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return accepted, sendWithKey(&event.Identity, func() error { return h.node.Raise(ctx, event) })
-}
-
-// sendWithKey sends a message, without its key if the cluster has no receipts yet. Many senders add a key unasked, and
-// do not repeat what was refused.
-func sendWithKey(who *leader.RequestIdentity, send func() error) error {
-	if err := send(); !who.Receipt || !errors.Is(err, cluster.ErrNeedsUpgrade) {
-		return err
-	}
-	*who = leader.RequestIdentity{}
-	return send()
+	return accepted, h.node.Raise(ctx, event)
 }
 
 // startAndRaise takes the event from the body, so that the URL can be that of a webhook.

@@ -76,7 +76,7 @@ x-shared:
     <<: *errors
     "200": {description: "It ended within the timeout: its output if it completed, and otherwise its status.", content: *json}
     "202": {description: The start is committed., headers: *poll, content: *links}
-    "409": *live
+    "409": {description: The ID is taken., content: *problem}
     "500": *failed
   - &signaled
     <<: *errors
@@ -118,8 +118,9 @@ paths:
     post:
       operationId: startWithId
       summary: Start an orchestration with an ID
+      description: An instance with this ID gives 409, also after its end, unless replaceExisting names its status.
       x-role: operate
-      parameters: [*functionName, *instanceId, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
   /orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}:
@@ -131,7 +132,6 @@ paths:
       requestBody: {content: *json}
       responses:
         <<: *started
-        "409": {description: The cluster needs an upgrade., content: *problem}
         "410": {description: The instance has ended., content: *problem}
   /startOnce/{functionName}/{instanceId}:
     post:
@@ -151,7 +151,7 @@ paths:
       requestBody: {content: *json}
       responses:
         <<: *started
-        "409": {description: "The ID belongs to another orchestrator, or the cluster needs an upgrade.", content: *problem}
+        "409": {description: The ID belongs to another orchestrator., content: *problem}
         "410": {description: The instance has ended., content: *problem}
   /search:
     get:
@@ -263,26 +263,14 @@ paths:
   /instances/{instanceId}/rewind:
     post:
       operationId: rewind
-      summary: Rewind a failed instance
-      x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *reason, *undone]
-      responses: *steered
-    get:
-      operationId: previewRewind
-      summary: Read the plan of a rewind
-      x-role: read
-      parameters: [*instanceId, *taskHub, *connection, *undone]
-      responses: *previewed
-  /instances/{instanceId}/rewind/guarded:
-    post:
-      operationId: rewindGuarded
-      summary: Rewind a failed instance with a guard, or decide for a rewound one
+      summary: Rewind a failed instance, or decide for a rewound one
+      description: The run parks before it would repeat or replace a step that has acted. An unknown parameter gives 400.
       x-role: operate
       parameters: [*instanceId, *taskHub, *connection, *reason, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
       responses: *steered
     get:
-      operationId: previewGuardedRewind
-      summary: Read the plan of a guarded rewind
+      operationId: previewRewind
+      summary: Read the plan of a rewind
       x-role: read
       parameters: [*instanceId, *taskHub, *connection, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
       responses: *previewed
@@ -332,7 +320,7 @@ paths:
                 items: {type: array, items: {description: Any JSON value.}}
       responses:
         <<: *byToken
-        "409": {description: "The index leaves a gap, other items are there, or the cluster needs an upgrade.", content: *problem}
+        "409": {description: "The index leaves a gap, or other items are there.", content: *problem}
   /releases/{release}/withdrawal:
     post:
       operationId: withdrawRelease
@@ -413,7 +401,7 @@ components:
       type: object
       description: Its codes are stable. Later releases may add more.
       properties:
-        guarded: {type: boolean}
+        guarded: {type: boolean, description: True for every rewind.}
         stage: {type: string, description: "proposed, claiming or parked."}
         point: {type: string, example: failed-step}
         from: {type: integer, description: The step to which the run goes back.}

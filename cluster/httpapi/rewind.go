@@ -3,17 +3,12 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
-	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// guardedRewind is a route of its own, because a node of release 0.5 would ignore a parameter, and rewind unguarded.
-const guardedRewind = "/instances/{instanceId}/rewind/guarded"
 
 func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	change, err := c.rewindChange()
@@ -57,18 +52,11 @@ func (c *call) rewindChange() (history.Change, error) {
 			change.Guard.Decisions = append(change.Guard.Decisions, history.Decision{Choice: choice, Step: step})
 		}
 	}
-	if c.route.pattern == guardedRewind {
-		q.only(append(names, "undone", "reason", "taskHub", "connection", "code")...)
-		if q.notEmpty("from"); len(q.list("from")) > 1 {
-			q.refuse("from", "one step")
-		}
-		return change, q.err
+	q.only(append(names, "undone", "reason", "taskHub", "connection", "code")...) // a misspelt decision must not get lost
+	if q.notEmpty("from"); len(q.list("from")) > 1 {
+		q.refuse("from", "one step")
 	}
-	if names = append(names, "guarded"); slices.ContainsFunc(names, func(name string) bool { return q.list(name) != nil }) {
-		return change, invalid("this route takes none of %s; use /instances/ID/rewind/guarded", strings.Join(names, ", "))
-	}
-	change.Guard = nil
-	return change, nil
+	return change, q.err
 }
 
 type rewindPreview struct {

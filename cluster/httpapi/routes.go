@@ -47,8 +47,6 @@ var routes = []route{
 	{"POST", "/instances/{instanceId}/resume", operator, (*Handler).resume},
 	{"POST", "/instances/{instanceId}/rewind", operator, (*Handler).rewind},
 	{"GET", "/instances/{instanceId}/rewind", reader, (*Handler).previewRewind},
-	{"POST", guardedRewind, operator, (*Handler).rewind},
-	{"GET", guardedRewind, reader, (*Handler).previewRewind},
 	{"POST", "/instances/{instanceId}/restart", operator, (*Handler).restart},
 
 	{"POST", "/activities/heartbeat", worker, (*Handler).heartbeat},

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// startOnce is a route of its own, because a node of release 0.5 would ignore a parameter, and replace an ended run.
+// startOnce is the route of a start that uses the existing run of its orchestrator.
 const startOnce = "/startOnce/{functionName}/{instanceId}"
 
 func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
@@ -36,7 +36,11 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 
 // startRequest returns the start that the URL of a call describes.
 func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req leader.StartRequest, err error) {
-	queue, once := c.query.queue(), c.oncePolicy()
+	queue, reuse := c.query.queue(), c.query.replaced("replaceExisting")
+	once := strings.HasPrefix(c.route.pattern, startOnce)
+	if once {
+		keepOthers(reuse)
+	}
 	if c.query.err != nil {
 		return req, c.query.err
 	}
@@ -47,7 +51,7 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
 	return leader.StartRequest{
 		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
-		Trace: c.trace(), Queue: queue, Reuse: once, SameOrchestrator: once != nil,
+		Trace: c.trace(), Queue: queue, Reuse: reuse, SameOrchestrator: once,
 	}, nil
 }
 
@@ -76,16 +80,11 @@ func (q *query) timeout() time.Duration {
 	return q.seconds("timeout")
 }
 
-// oncePolicy returns the policy of a start that uses the existing run of its orchestrator, or nil.
-func (c *call) oncePolicy() leader.ReusePolicy {
-	if !strings.HasPrefix(c.route.pattern, startOnce) {
-		return nil
-	}
-	policy := c.query.replaced("replaceExisting")
+// keepOthers makes a policy use the existing run in each status in which it does not replace it.
+func keepOthers(policy leader.ReusePolicy) {
 	for _, s := range []history.Status{history.Pending, history.Running, history.Suspended, history.Completed, history.Failed, history.Canceled, history.Terminated} {
 		policy[s] = cmp.Or(policy[s], leader.KeepExisting)
 	}
-	return policy
 }
 
 // queue returns where a start needs a place, or nil.

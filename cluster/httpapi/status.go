@@ -98,13 +98,13 @@ func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view)
 }
 
 func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
-	// Earlier releases promise to ignore these. So this list shows at least what a purge with the same parameters deletes.
+	// Durable Functions does not know these. So this list shows at least what a purge with the same parameters deletes.
 	c.query.values.Del("where")
 	c.query.values.Del("release")
 	return h.listPage(ctx, c, false)
 }
 
-// search is a route of its own, because older nodes ignore unknown parameters of a list.
+// search is the list for filters that Durable Functions lacks. It refuses unknown parameters.
 func (h *Handler) search(ctx context.Context, c *call) (answer, error) {
 	c.query.only("where", "release", "createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "showInput", "top", "taskHub", "connection", "code")
 	return h.listPage(ctx, c, true)

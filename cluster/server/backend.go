@@ -3,18 +3,34 @@ package server
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/certs"
+	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/schedule"
+	"github.com/reprise-run/reprise/timeline"
+	"github.com/reprise-run/reprise/why"
 )
 
 // Backend does requests, on whichever node the instance is. *cluster.Node implements it. It is
 // safe for concurrent use. Errors are those of partition/leader, [cluster.ErrUnavailable] and
 // those of the context.
 //
-// Backend and its parts get no more methods, because that would break other implementations. A
-// new call asks the backend for an unexported interface, and is UNIMPLEMENTED without it.
+// Each new call adds a method. To change some methods, embed a *cluster.Node in your type.
 type Backend interface {
-	Started
+	// Orchestrations.
+
+	// StartInstance returns when the start is committed.
+	StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error)
+	// Execute starts an instance and returns when it has ended. If ctx is done first, the
+	// start may have been committed.
+	Execute(ctx context.Context, req leader.StartRequest) (leader.Instance, error)
+	Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error)
 	// Terminate ends an instance. An instance that has ended stays as it is.
 	Terminate(ctx context.Context, req leader.TerminateRequest) error
 	// Raise returns when the event is committed. An instance that has ended drops it.
@@ -34,7 +50,117 @@ type Backend interface {
 	Wait(ctx context.Context, req leader.WaitRequest) (leader.Instance, error)
 	// History returns a page of a history.
 	History(ctx context.Context, req leader.HistoryRequest) (leader.HistoryPage, error)
-	Asked
+	// Query sends a query to an orchestration. It changes nothing.
+	Query(ctx context.Context, req leader.QueryRequest) (leader.QueryAnswer, error)
+	// Update sends an update to an orchestration, and returns the reply.
+	Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error)
+	// Watch returns when the instance differs from what the request has seen, or has ended.
+	Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error)
+	// Suspend returns when the instance is suspended. One that has ended stays as it is.
+	Suspend(ctx context.Context, req leader.SuspendRequest) error
+	// Resume returns when the instance is resumed. One that is not suspended stays as it is.
+	Resume(ctx context.Context, req leader.ResumeRequest) error
+	// Restart returns when the start of the new instance is committed.
+	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
+	// Fork returns how many events the fork has, when it is committed.
+	Fork(ctx context.Context, req cluster.ForkRequest) (event int64, err error)
+	// RetryNow returns when the end of the back-off is committed.
+	RetryNow(ctx context.Context, req leader.RetryNowRequest) error
+	// Resolve returns when the outcome is committed.
+	Resolve(ctx context.Context, req leader.ResolveRequest) error
+	LetFail(ctx context.Context, req leader.LetFailRequest) error
+	// Purge deletes an ended instance, perhaps with its children, and returns how many it has deleted.
+	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
+	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
+	Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error)
+
+	// Entities.
+
+	// Signal returns when the operation is committed.
+	Signal(ctx context.Context, req leader.SignalRequest) error
+	// Entity is a linearizable read. An entity that was never used is not an error.
+	Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error)
+	// Entities returns a page of the list of entities in all partitions.
+	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
+	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
+	FailedSignals(ctx context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error)
+	DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error
+
+	// Lists, diagnosis and previews. They change nothing, and know nothing of roles.
+
+	// Instances returns a page of a list, newest first.
+	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
+	// CountInstances counts orchestrations.
+	CountInstances(ctx context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error)
+	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
+	EndedInstances(ctx context.Context, q cluster.EndedQuery) (cluster.EndedList, error)
+	Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error)
+	CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error)
+	Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error)
+	Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error)
+	HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error)
+	Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error)
+	Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error)
+	PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error)
+	Refusals(ctx context.Context, ref leader.InstanceRef) (map[history.Action]string, error)
+	DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error)
+	PreviewFork(ctx context.Context, req cluster.ForkRequest) (history.Preview, error)
+
+	// Jobs, schedules, queues and limiters.
+
+	// StartJob starts a job, and returns how many orchestrations match now.
+	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
+	// Job describes a job of a task hub.
+	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error)
+	// Jobs returns a page of the jobs of a task hub, newest first.
+	Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []jobs.View, next string, err error)
+	// CancelJob ends a job.
+	CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error
+	// ChangeSchedule returns when the command is done, and committed.
+	ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error)
+	// Schedule describes a schedule.
+	Schedule(ctx context.Context, hub history.TaskHub, name string) (schedule.View, error)
+	// Schedules returns a page of the schedules of a task hub.
+	Schedules(ctx context.Context, hub history.TaskHub, cursor string, limit int) (all []schedule.View, next string, err error)
+	Queues(context.Context, history.TaskHub) ([]history.QueueState, error)
+	Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error)
+	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
+	Limiters(context.Context, history.TaskHub) ([]history.LimiterState, error)
+	Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error)
+	ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, leader.RequestIdentity) (history.LimiterState, error)
+
+	// Task hubs and their releases.
+
+	// TaskHub returns a task hub.
+	TaskHub(ctx context.Context, name history.TaskHub) (cluster.TaskHub, error)
+	// TaskHubs returns all task hubs. The first one stands for all without settings of their own.
+	TaskHubs(ctx context.Context) ([]cluster.TaskHub, error)
+	// SetTaskHub replaces the settings of a task hub, or only the given fields of them.
+	SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error
+	// DeleteTaskHub begins to delete everything in a task hub.
+	DeleteTaskHub(ctx context.Context, name history.TaskHub) error
+	// EmptyTaskHub returns when everything in a task hub is deleted. Its settings stay.
+	EmptyTaskHub(ctx context.Context, name history.TaskHub) error
+	Releases(ctx context.Context, hub history.TaskHub) (history.Releases, error)
+	SetCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error
+	WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error
+	MoveRuns(ctx context.Context, hub history.TaskHub, release string) error
+
+	// Workers.
+
+	// ConnectWorker sends work items until the worker is gone.
+	ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error
+	// AnswerWorkItem ignores an answer that is not wanted any more.
+	AnswerWorkItem(ctx context.Context, a workers.Answer) error
+	// StreamWorkItemHistory sends the past events that a work item has left out.
+	StreamWorkItemHistory(ctx context.Context, from workers.Caller, id history.InstanceID, send func(*durabletask.HistoryChunk) error) error
+	ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error
+	// AnswerRefused says that a worker has answered with a token that has expired.
+	AnswerRefused(ctx context.Context, a workers.Answer, refusal error) error
+
+	// The cluster.
+
+	CreateCluster(ctx context.Context, nodes int) (cluster.Creation, error)
 	// Describe returns what the node knows about the cluster.
 	Describe(ctx context.Context) (cluster.Description, error)
 	// SafeToStop returns what the cluster would lose if a node stopped now.
@@ -44,35 +170,41 @@ type Backend interface {
 	// UpgradeCluster raises the format level to the newest that all nodes know. It returns the
 	// level of the cluster.
 	UpgradeCluster(ctx context.Context) (int, error)
+	SafeToStopNodes(ctx context.Context, nodes ...string) (cluster.StopCost, error)
+	SafeToStopZone(ctx context.Context, zone string) (cluster.StopCost, error)
+	// DrainNode and UndoDrain return the version of a layout that has the change.
+	DrainNode(ctx context.Context, name string) (uint64, error)
+	UndoDrain(ctx context.Context, name string) (uint64, error)
+	ReplaceReplicas(ctx context.Context, name string) error
+	// CompactNode removes from the disk of a node what was deleted before the call.
+	CompactNode(ctx context.Context, name string) (cluster.Compacted, error)
+	RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error)
+	RevokeCertificate(ctx context.Context, t certs.Target, undo bool) (untold []string, err error)
+	Revocations(ctx context.Context) (certs.Revoked, error)
+	BeginFreeze(ctx context.Context) (version uint64, err error)
+	FreezeWaitsFor(ctx context.Context, version uint64) ([]string, error)
+	ThawCluster(ctx context.Context) error
+	ResumeCluster(ctx context.Context) error
+	// BeginBackup makes all partitions take part in a new cut.
+	BeginBackup(ctx context.Context) (cluster.Cut, error)
+	// ReadBackup returns a page of a partition as of a cut.
+	ReadBackup(ctx context.Context, req cluster.BackupRead) (cluster.BackupPage, error)
+	// EndBackup lets all nodes forget a cut.
+	EndBackup(ctx context.Context, cut uint64)
+	RecordBackup(ctx context.Context, cluster string) error
 
-	SteerBackend
-	EntityBackend
-	ListBackend
-	OverviewBackend
-	PurgeBackend
-	PreviewBackend
-	CompactBackend
-	NewsBackend
-	TimelineBackend
-	BackupBackend
-	RepairBackend
-	ForkBackend
-	WhyBackend
-	HubBackend
-	JobBackend
-	ScheduleBackend
-	WorkBackend
-}
+	// The node itself. The server calls these for its own needs.
 
-// Started is the part of a [Backend] that starts orchestrations.
-type Started interface {
-	// StartInstance returns when the start is committed.
-	StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error)
-	// Execute starts an instance and returns when it has ended. If ctx is done first, the
-	// start may have been committed.
-	Execute(ctx context.Context, req leader.StartRequest) (leader.Instance, error)
+	// Changes returns the newest news as soon as its number is higher than seen.
+	Changes(ctx context.Context, seen uint64) (cluster.News, error)
+	// Strained reports whether the cluster is close to overload. It does not wait.
+	Strained() bool
+	// ClusterID is what the server proves to a client at the start of a connection.
+	ClusterID() string
+	// MemoryBudget limits what requests and answers take.
+	MemoryBudget() memory.Budget
+	// CountRefusal counts a call that the server has refused under load.
+	CountRefusal(history.TaskHub, error)
 }
 
 var _ Backend = (*cluster.Node)(nil)
-
-var _ revoker = (*cluster.Node)(nil)

@@ -7,20 +7,10 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 )
 
-// BackupBackend is the part of a [Backend] for backups.
-type BackupBackend interface {
-	// BeginBackup makes all partitions take part in a new cut.
-	BeginBackup(ctx context.Context) (cluster.Cut, error)
-	// ReadBackup returns a page of a partition as of a cut.
-	ReadBackup(ctx context.Context, req cluster.BackupRead) (cluster.BackupPage, error)
-	// EndBackup lets all nodes forget a cut.
-	EndBackup(ctx context.Context, cut uint64)
-}
-
 // backupService reads the state of the cluster for a backup.
 type backupService struct {
 	reprisev1.UnimplementedBackupServiceServer
-	backend BackupBackend
+	backend Backend
 }
 
 // BeginBackup begins a cut.
@@ -47,18 +37,11 @@ func (s *backupService) ReadBackup(ctx context.Context, m *reprisev1.ReadBackupR
 	return &reprisev1.ReadBackupResponse{Rows: page.Rows, Sum: page.Sum[:], Last: page.Last, More: page.More, Size: uint64(page.Size), Changes: page.Changes}, nil
 }
 
-// backupRecorder is a backend that knows the time of its last backup.
-type backupRecorder interface {
-	RecordBackup(ctx context.Context, cluster string) error
-}
-
-var _ backupRecorder = (*cluster.Node)(nil)
-
 // EndBackup ends a cut, and records a complete backup.
 func (s *backupService) EndBackup(ctx context.Context, m *reprisev1.EndBackupRequest) (*reprisev1.EndBackupResponse, error) {
 	s.backend.EndBackup(ctx, m.GetCut())
-	if r, ok := s.backend.(backupRecorder); ok && m.GetStoredClusterId() != "" {
-		if err := r.RecordBackup(ctx, m.GetStoredClusterId()); err != nil {
+	if m.GetStoredClusterId() != "" {
+		if err := s.backend.RecordBackup(ctx, m.GetStoredClusterId()); err != nil {
 			return nil, err
 		}
 	}

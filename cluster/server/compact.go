@@ -4,19 +4,12 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 )
-
-// CompactBackend is the part of a [Backend] that removes deleted data from disks.
-type CompactBackend interface {
-	// CompactNode removes from the disk of a node what was deleted before the call.
-	CompactNode(ctx context.Context, name string) (cluster.Compacted, error)
-}
 
 // compactService removes deleted data from the disks.
 type compactService struct {
 	reprisev1.UnimplementedCompactServiceServer
-	backend CompactBackend
+	backend Backend
 }
 
 // CompactNode removes deleted data from the disk of one node.

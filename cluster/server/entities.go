@@ -17,16 +17,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// EntityBackend is the part of a [Backend] for entities.
-type EntityBackend interface {
-	// Signal returns when the operation is committed.
-	Signal(ctx context.Context, req leader.SignalRequest) error
-	// Entity is a linearizable read. An entity that was never used is not an error.
-	Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error)
-	// Entities returns a page of the list of entities in all partitions.
-	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
-}
-
 // SignalEntity calls an operation of an entity, and returns when the call is committed.
 func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.SignalEntityRequest) (*emptypb.Empty, error) {
 	ref, err := entityRef(ctx, m.GetInstanceId())

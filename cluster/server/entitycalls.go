@@ -4,26 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// outcomeBackend is a [Backend] that tells clients how operations of entities end.
-type outcomeBackend interface {
-	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
-	FailedSignals(ctx context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error)
-	DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error
-}
-
-var _ outcomeBackend = (*cluster.Node)(nil)
-
-var errNoOutcomes = status.Error(codes.Unimplemented, "this backend does not tell how operations of entities end")
 
 type entityService struct {
 	reprisev1.UnimplementedEntityServiceServer
@@ -32,10 +18,6 @@ type entityService struct {
 
 // CallEntity runs an operation of an entity, and waits for its outcome.
 func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityRequest) (*reprisev1.CallEntityResponse, error) {
-	b, ok := s.backend.(outcomeBackend)
-	if !ok {
-		return nil, errNoOutcomes
-	}
 	ref, err := entityRef(ctx, m.GetInstanceId())
 	if err != nil {
 		return nil, err
@@ -44,7 +26,7 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.CallEntity(ctx, leader.CallRequest{
+	r, err := s.backend.CallEntity(ctx, leader.CallRequest{
 		Entity: ref, Operation: m.GetOperation(), Input: m.GetInput(), Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who,
 	})
 	if err != nil {
@@ -55,10 +37,6 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 
 // ListFailedSignals returns a page of the failed signals, or of the dropped events.
 func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.ListFailedSignalsRequest) (*reprisev1.ListFailedSignalsResponse, error) {
-	b, ok := s.backend.(outcomeBackend)
-	if !ok {
-		return nil, errNoOutcomes
-	}
 	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
@@ -67,7 +45,7 @@ func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.List
 	if q.Events {
 		q.Prefix = history.InstanceID(m.GetPrefix())
 	}
-	list, err := b.FailedSignals(ctx, q)
+	list, err := s.backend.FailedSignals(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -76,10 +54,6 @@ func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.List
 
 // DismissFailedSignals deletes failed signals of an entity, or dropped events for an orchestration.
 func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.DismissFailedSignalsRequest) (*reprisev1.DismissFailedSignalsResponse, error) {
-	b, ok := s.backend.(outcomeBackend)
-	if !ok {
-		return nil, errNoOutcomes
-	}
 	refOf, what := entityRef, "failed signals"
 	if m.GetChecks() {
 		refOf, what = instanceRef, "steps to check"
@@ -90,7 +64,7 @@ func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.D
 	if err != nil {
 		return nil, err
 	}
-	if err := b.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil()), Checks: m.GetChecks()}); err != nil {
+	if err := s.backend.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil()), Checks: m.GetChecks()}); err != nil {
 		return nil, fmt.Errorf("dismiss %s of %q: %w", what, ref.ID, err)
 	}
 	return &reprisev1.DismissFailedSignalsResponse{}, nil

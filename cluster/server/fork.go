@@ -10,17 +10,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ForkBackend is the part of a [Backend] that forks orchestrations.
-type ForkBackend interface {
-	// Fork returns how many events the fork has, when it is committed.
-	Fork(ctx context.Context, req cluster.ForkRequest) (event int64, err error)
-}
-
-var _ ForkBackend = (*cluster.Node)(nil)
-
 type forkService struct {
 	reprisev1.UnimplementedForkServiceServer
-	backend ForkBackend
+	backend Backend
 }
 
 // ForkInstance starts a fork. Our own client chooses a new ID itself, so that it can repeat the call.

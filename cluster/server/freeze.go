@@ -4,27 +4,11 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 )
-
-type freezer interface {
-	BeginFreeze(ctx context.Context) (version uint64, err error)
-	FreezeWaitsFor(ctx context.Context, version uint64) ([]string, error)
-	ThawCluster(ctx context.Context) error
-}
-
-var _ freezer = (*cluster.Node)(nil)
 
 type freezeService struct {
 	reprisev1.UnimplementedFreezeServiceServer
-	backend freezer
-}
-
-func newFreezeService(b Backend) reprisev1.FreezeServiceServer {
-	if f, ok := b.(freezer); ok {
-		return &freezeService{backend: f}
-	}
-	return reprisev1.UnimplementedFreezeServiceServer{}
+	backend Backend
 }
 
 // FreezeCluster begins a freeze.

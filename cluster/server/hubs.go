@@ -15,24 +15,10 @@ import (
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
-// HubBackend is the part of a [Backend] for the settings of task hubs.
-type HubBackend interface {
-	// TaskHub returns a task hub.
-	TaskHub(ctx context.Context, name history.TaskHub) (cluster.TaskHub, error)
-	// TaskHubs returns all task hubs. The first one stands for all without settings of their own.
-	TaskHubs(ctx context.Context) ([]cluster.TaskHub, error)
-	// SetTaskHub replaces the settings of a task hub, or only the given fields of them.
-	SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error
-	// DeleteTaskHub begins to delete everything in a task hub.
-	DeleteTaskHub(ctx context.Context, name history.TaskHub) error
-	// EmptyTaskHub returns when everything in a task hub is deleted. Its settings stay.
-	EmptyTaskHub(ctx context.Context, name history.TaskHub) error
-}
-
 // hubService shows and changes the settings of task hubs.
 type hubService struct {
 	reprisev1.UnimplementedTaskHubServiceServer
-	backend HubBackend
+	backend Backend
 }
 
 // GetTaskHub returns the task hub of the call.
@@ -80,55 +66,27 @@ func (s *hubService) DeleteTaskHub(ctx context.Context, m *reprisev1.DeleteTaskH
 	return &reprisev1.DeleteTaskHubResponse{}, s.backend.DeleteTaskHub(ctx, history.TaskHub(m.GetName()))
 }
 
-type releaser interface {
-	Releases(ctx context.Context, hub history.TaskHub) (history.Releases, error)
-	SetCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error
-}
-
-type withdrawer interface {
-	WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error
-	MoveRuns(ctx context.Context, hub history.TaskHub, release string) error
-}
-
-var (
-	_ releaser   = (*cluster.Node)(nil)
-	_ withdrawer = (*cluster.Node)(nil)
-)
-
-func (s *hubService) releaser(ctx context.Context) (releaser, history.TaskHub, error) {
-	r, ok := s.backend.(releaser)
-	if !ok {
-		return nil, "", status.Error(codes.Unimplemented, "this backend knows no releases")
-	}
-	hub, err := taskHub(ctx)
-	return r, hub, err
-}
-
 // ListReleases describes the releases of the Go workers of the call's task hub.
 func (s *hubService) ListReleases(ctx context.Context, _ *reprisev1.ListReleasesRequest) (*reprisev1.ListReleasesResponse, error) {
-	r, hub, err := s.releaser(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.Releases(ctx, hub)
+	all, err := s.backend.Releases(ctx, hub)
 	return wire.FromReleases(all), err
 }
 
 // SetCanary sets or ends the canary of the call's task hub.
 func (s *hubService) SetCanary(ctx context.Context, m *reprisev1.SetCanaryRequest) (*reprisev1.SetCanaryResponse, error) {
-	r, hub, err := s.releaser(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &reprisev1.SetCanaryResponse{}, r.SetCanary(ctx, hub, wire.Canary(m.GetCanary()))
+	return &reprisev1.SetCanaryResponse{}, s.backend.SetCanary(ctx, hub, wire.Canary(m.GetCanary()))
 }
 
 // WithdrawRelease withdraws a release of the Go workers of the call's task hub, or undoes that.
 func (s *hubService) WithdrawRelease(ctx context.Context, m *reprisev1.WithdrawReleaseRequest) (*reprisev1.WithdrawReleaseResponse, error) {
-	w, ok := s.backend.(withdrawer)
-	if !ok {
-		return nil, status.Error(codes.Unimplemented, "this backend cannot withdraw a release")
-	}
 	hub, err := taskHub(ctx)
 	switch {
 	case err != nil:
@@ -136,9 +94,9 @@ func (s *hubService) WithdrawRelease(ctx context.Context, m *reprisev1.WithdrawR
 	case m.GetMove() && m.GetUndo():
 		return nil, status.Error(codes.InvalidArgument, "a withdrawal cannot have both move and undo")
 	case m.GetMove():
-		return &reprisev1.WithdrawReleaseResponse{}, w.MoveRuns(ctx, hub, m.GetRelease())
+		return &reprisev1.WithdrawReleaseResponse{}, s.backend.MoveRuns(ctx, hub, m.GetRelease())
 	}
-	return &reprisev1.WithdrawReleaseResponse{}, w.WithdrawRelease(ctx, hub, m.GetRelease(), m.GetUndo())
+	return &reprisev1.WithdrawReleaseResponse{}, s.backend.WithdrawRelease(ctx, hub, m.GetRelease(), m.GetUndo())
 }
 
 // CreateTaskHub empties the task hub of the call if the client wants a new one. Otherwise there is nothing to

@@ -21,7 +21,6 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
@@ -33,18 +32,6 @@ const (
 	pieceBytes   = 2 << 20
 	pieceTimeout = 30 * time.Second
 )
-
-// budgeted is a backend with a memory budget.
-type budgeted interface{ MemoryBudget() memory.Budget }
-
-var _ budgeted = (*cluster.Node)(nil)
-
-func budgetOf(b Backend) memory.Budget {
-	if node, ok := b.(budgeted); ok {
-		return node.MemoryBudget()
-	}
-	return memory.Budget{}
-}
 
 func kindOf(method string) intake.Kind {
 	switch method {
@@ -101,17 +88,10 @@ func (s *Server) maySend(ctx context.Context, answer any) error {
 	return nil
 }
 
-// refusalCounter is a backend that shows refusals under load.
-type refusalCounter interface {
-	CountRefusal(history.TaskHub, error)
-}
-
-var _ refusalCounter = (*cluster.Node)(nil)
-
 // refused counts the refusal of a call that the backend has not made, and returns it.
 func (s *Server) refused(ctx context.Context, refusal error) error {
-	if hub, invalid := taskHub(ctx); invalid == nil && s.refusals != nil {
-		s.refusals.CountRefusal(hub, refusal)
+	if hub, invalid := taskHub(ctx); invalid == nil {
+		s.backend.CountRefusal(hub, refusal)
 	}
 	return refusal
 }

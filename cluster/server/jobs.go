@@ -13,25 +13,12 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// JobBackend is the part of a [Backend] that changes many orchestrations.
-type JobBackend interface {
-	// StartJob starts a job, and returns how many orchestrations match now.
-	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
-	// Job describes a job of a task hub.
-	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error)
-	// Jobs returns a page of the jobs of a task hub, newest first.
-	Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []jobs.View, next string, err error)
-	// CancelJob ends a job.
-	CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error
-}
 
 // jobService changes many orchestrations.
 type jobService struct {
 	reprisev1.UnimplementedJobServiceServer
-	backend JobBackend
+	backend Backend
 }
 
 // StartJob starts a job. Its ID is that of the request, so a repeated call starts no second one.

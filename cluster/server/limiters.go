@@ -3,22 +3,11 @@ package server
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// limiterBackend is a [Backend] that has limiters.
-type limiterBackend interface {
-	Limiters(context.Context, history.TaskHub) ([]history.LimiterState, error)
-	Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error)
-	ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, leader.RequestIdentity) (history.LimiterState, error)
-}
 
 // limiterService shows and changes limiters.
 type limiterService struct {
@@ -26,23 +15,13 @@ type limiterService struct {
 	backend Backend
 }
 
-// limiters returns the backend and the task hub of a call.
-func (s *limiterService) limiters(ctx context.Context) (limiterBackend, history.TaskHub, error) {
-	b, ok := s.backend.(limiterBackend)
-	if !ok {
-		return nil, "", status.Error(codes.Unimplemented, "this backend has no limiters")
-	}
-	hub, err := taskHub(ctx)
-	return b, hub, err
-}
-
 // ListLimiters returns all limiters of the task hub.
 func (s *limiterService) ListLimiters(ctx context.Context, _ *reprisev1.ListLimitersRequest) (*reprisev1.ListLimitersResponse, error) {
-	b, hub, err := s.limiters(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := b.Limiters(ctx, hub)
+	all, err := s.backend.Limiters(ctx, hub)
 	answer := &reprisev1.ListLimitersResponse{}
 	for _, l := range all {
 		answer.Limiters = append(answer.Limiters, wire.FromLimiter(l))
@@ -52,7 +31,7 @@ func (s *limiterService) ListLimiters(ctx context.Context, _ *reprisev1.ListLimi
 
 // GetLimiter describes a limiter.
 func (s *limiterService) GetLimiter(ctx context.Context, m *reprisev1.GetLimiterRequest) (*reprisev1.GetLimiterResponse, error) {
-	b, hub, err := s.limiters(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -60,13 +39,13 @@ func (s *limiterService) GetLimiter(ctx context.Context, m *reprisev1.GetLimiter
 	if query.Max, err = keysPerPage(m.GetMax()); err != nil {
 		return nil, err
 	}
-	d, err := b.Limiter(ctx, hub, query)
+	d, err := s.backend.Limiter(ctx, hub, query)
 	return wire.FromLimiterDetail(d), err
 }
 
 // ChangeLimiter changes a limiter or one of its keys.
 func (s *limiterService) ChangeLimiter(ctx context.Context, m *reprisev1.ChangeLimiterRequest) (*reprisev1.ChangeLimiterResponse, error) {
-	b, hub, err := s.limiters(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +53,7 @@ func (s *limiterService) ChangeLimiter(ctx context.Context, m *reprisev1.ChangeL
 	if err != nil {
 		return nil, err
 	}
-	l, err := b.ChangeLimiter(ctx, hub, wire.LimiterChange(m), who)
+	l, err := s.backend.ChangeLimiter(ctx, hub, wire.LimiterChange(m), who)
 	return &reprisev1.ChangeLimiterResponse{Limiter: wire.FromLimiter(l)}, err
 }
 

@@ -12,20 +12,10 @@ import (
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
-// ListBackend is the part of a [Backend] that finds orchestrations.
-type ListBackend interface {
-	// Instances returns a page of a list, newest first.
-	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
-	// CountInstances counts orchestrations.
-	CountInstances(ctx context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error)
-	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
-	EndedInstances(ctx context.Context, q cluster.EndedQuery) (cluster.EndedList, error)
-}
-
 // listService finds orchestrations.
 type listService struct {
 	reprisev1.UnimplementedListServiceServer
-	backend ListBackend
+	backend Backend
 }
 
 // ListInstances returns a page of orchestrations.

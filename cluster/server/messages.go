@@ -5,21 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-type sender interface {
-	Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error)
-}
-
-var _ sender = (*cluster.Node)(nil)
 
 // messageService has the calls for messages that start their run, or have an ID of the caller.
 type messageService struct {
@@ -69,17 +59,13 @@ func (s *messageService) SendUpdate(ctx context.Context, m *reprisev1.SendMessag
 
 // orStart sends a message with the start of the request.
 func (s *messageService) orStart(ctx context.Context, m *reprisev1.SendMessageRequest, req leader.SendRequest) (_ *reprisev1.SendMessageResponse, err error) {
-	node, ok := s.backend.(sender)
-	if !ok {
-		return nil, status.Error(codes.Unimplemented, "this backend cannot start a run with a message")
-	}
 	if id := receiverOf(m); id == "" || id != m.GetStart().GetInstanceId() {
 		return nil, fmt.Errorf("%w: the start and the message need the same instance ID", leader.ErrInvalid)
 	}
 	if req.Start, err = startRequest(ctx, m.GetStart()); err != nil {
 		return nil, err
 	}
-	a, err := node.Send(ctx, req)
+	a, err := s.backend.Send(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("start %q with %q: %w", req.Start.Instance.ID, req.Name, err)
 	}

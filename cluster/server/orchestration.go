@@ -12,22 +12,11 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Asked is the part of a [Backend] for queries, updates and watchers.
-type Asked interface {
-	// Query sends a query to an orchestration. It changes nothing.
-	Query(ctx context.Context, req leader.QueryRequest) (leader.QueryAnswer, error)
-	// Update sends an update to an orchestration, and returns the reply.
-	Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error)
-	// Watch returns when the instance differs from what the request has seen, or has ended.
-	Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error)
-}
-
 // orchestrationService has the calls about orchestrations that the Durable Task protocol lacks.
 type orchestrationService struct {
 	reprisev1.UnimplementedOrchestrationServiceServer
 	server  *Server
-	backend Asked
-	starts  Started
+	backend Backend
 	watches atomic.Int64 // streams to watchers that are open
 }
 
@@ -48,7 +37,7 @@ func (s *orchestrationService) ExecuteInstance(ctx context.Context, m *reprisev1
 	}
 	patient, cancel := context.WithTimeout(ctx, executePatience)
 	defer cancel()
-	in, err := s.starts.Execute(patient, req)
+	in, err := s.backend.Execute(patient, req)
 	switch {
 	case err == nil:
 		return &reprisev1.ExecuteInstanceResponse{State: stateToWire(in, true)}, nil
@@ -56,7 +45,7 @@ func (s *orchestrationService) ExecuteInstance(ctx context.Context, m *reprisev1
 		return nil, fmt.Errorf("execute %q: %w", req.Instance.ID, err)
 	}
 	// Repeat the request. If the start was committed, the cluster remembers it.
-	a, err := s.starts.StartInstance(ctx, req)
+	a, err := s.backend.StartInstance(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("execute %q: %w", req.Instance.ID, rpc.AfterUnknownOutcome(err))
 	}

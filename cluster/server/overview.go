@@ -4,20 +4,12 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
-// OverviewBackend is the part of a [Backend] that looks at a whole task hub.
-type OverviewBackend interface {
-	Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error)
-	CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error)
-	Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error)
-}
-
 type overviewService struct {
 	reprisev1.UnimplementedOverviewServiceServer
-	backend OverviewBackend
+	backend Backend
 }
 
 // GetOverview says what needs a person.

@@ -314,7 +314,7 @@ func subjectOf(req, answer any) (about access.Subject) {
 		return access.Subject{Job: m.GetJobId()}
 	case *reprisev1.StartJobRequest:
 		change := wire.Change(m.GetChange())
-		about = access.Subject{Job: m.GetChange().GetAction(), Change: rewindways.Choices(change.Undone, change.Guard)}
+		about = access.Subject{Job: string(change.Action), Change: rewindways.Choices(change.Undone, change.Guard)}
 		if started, ok := answer.(*reprisev1.StartJobResponse); ok && started != nil { // otherwise it was refused
 			about.Job = fmt.Sprintf("%s: %s %d instances", started.GetJobId(), about.Job, started.GetMatched())
 		}

@@ -5,29 +5,16 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// PreviewBackend is the part of a [Backend] that says what actions would do. It changes nothing, and knows
-// nothing of roles.
-type PreviewBackend interface {
-	Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error)
-	PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error)
-	Refusals(ctx context.Context, ref leader.InstanceRef) (map[history.Action]string, error)
-	DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error)
-}
 
 type previewService struct {
 	reprisev1.UnimplementedPreviewServiceServer
-	backend PreviewBackend
+	backend Backend
 	guarded bool // the server checks roles
 }
 
@@ -63,23 +50,13 @@ func (s *previewService) PreviewRetry(ctx context.Context, m *reprisev1.PreviewR
 	return wire.FromPreview(p), nil
 }
 
-type forkPreviewer interface {
-	PreviewFork(ctx context.Context, req cluster.ForkRequest) (history.Preview, error)
-}
-
-var _ forkPreviewer = (*cluster.Node)(nil)
-
 // PreviewFork says what a fork would do.
 func (s *previewService) PreviewFork(ctx context.Context, m *reprisev1.ForkInstanceRequest) (*reprisev1.Preview, error) {
-	backend, ok := s.backend.(forkPreviewer)
-	if !ok {
-		return nil, status.Error(codes.Unimplemented, "this backend cannot preview a fork")
-	}
 	ref, err := instanceRef(ctx, m.GetInstanceId())
 	if err != nil {
 		return nil, err
 	}
-	p, err := backend.PreviewFork(ctx, cluster.ForkRequest{
+	p, err := s.backend.PreviewFork(ctx, cluster.ForkRequest{
 		Instance: ref, Run: run(ctx), Event: m.GetEvent(), As: history.InstanceID(m.GetNewInstanceId()), Undone: history.Undone(m.GetUndone()),
 	})
 	if err != nil {

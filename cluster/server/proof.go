@@ -7,19 +7,13 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/certs"
 )
-
-// clusterMember is a backend that can prove its cluster.
-type clusterMember interface{ ClusterID() string }
-
-var _ clusterMember = (*cluster.Node)(nil)
 
 // provingTransport lets a client demand a proof of the cluster at the start of a connection.
 type provingTransport struct {
 	credentials.TransportCredentials
-	member clusterMember
+	backend Backend
 }
 
 // transportOf returns the handshakes of a server's connections. t is nil without TLS.
@@ -28,10 +22,7 @@ func transportOf(b Backend, t *tls.Config) credentials.TransportCredentials {
 	if t != nil {
 		transport = credentials.NewTLS(t)
 	}
-	if member, ok := b.(clusterMember); ok {
-		return provingTransport{transport, member}
-	}
-	return transport
+	return provingTransport{transport, b}
 }
 
 // ServerHandshake implements [credentials.TransportCredentials]. gRPC limits it to [handshakeTimeout].
@@ -40,11 +31,11 @@ func (t provingTransport) ServerHandshake(raw net.Conn) (net.Conn, credentials.A
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := certs.OfferProof(secured, t.member.ClusterID)
+	conn, err := certs.OfferProof(secured, t.backend.ClusterID)
 	return conn, info, err // after an error, gRPC closes raw
 }
 
 // Clone implements [credentials.TransportCredentials].
 func (t provingTransport) Clone() credentials.TransportCredentials {
-	return provingTransport{t.TransportCredentials.Clone(), t.member}
+	return provingTransport{t.TransportCredentials.Clone(), t.backend}
 }

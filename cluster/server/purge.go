@@ -16,12 +16,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// PurgeBackend is the part of a [Backend] that purges instances.
-type PurgeBackend interface {
-	// Purge deletes an ended instance, perhaps with its children, and returns how many it has deleted.
-	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
-}
-
 // maxBatch is how many instances a request can name.
 const maxBatch = 500
 

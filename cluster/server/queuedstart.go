@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 )
 
-// queuedStartService has the calls that start an orchestration, under names that release 0.3 does not know.
+// queuedStartService has the calls that start an orchestration, under the names that a client of release 0.6 uses
+// for a start into a queue.
 type queuedStartService struct {
 	reprisev1.UnimplementedQueuedStartServiceServer
 	backend Backend
@@ -20,5 +21,5 @@ func (s *queuedStartService) StartQueued(ctx context.Context, m *durabletask.Cre
 
 // ExecuteQueued is [orchestrationService.ExecuteInstance].
 func (s *queuedStartService) ExecuteQueued(ctx context.Context, m *reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
-	return (&orchestrationService{starts: s.backend}).ExecuteInstance(ctx, m)
+	return (&orchestrationService{backend: s.backend}).ExecuteInstance(ctx, m)
 }

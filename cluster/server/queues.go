@@ -5,22 +5,12 @@ import (
 	"fmt"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// queueBackend is a [Backend] that has queues.
-type queueBackend interface {
-	Queues(context.Context, history.TaskHub) ([]history.QueueState, error)
-	Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error)
-	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
-}
 
 // maxKeysPerPage bounds each list in the description of a queue or a limiter.
 const maxKeysPerPage = 1000
@@ -31,23 +21,13 @@ type queueService struct {
 	backend Backend
 }
 
-// queues returns the backend and the task hub of a call.
-func (s *queueService) queues(ctx context.Context) (queueBackend, history.TaskHub, error) {
-	b, ok := s.backend.(queueBackend)
-	if !ok {
-		return nil, "", status.Error(codes.Unimplemented, "this backend has no queues")
-	}
-	hub, err := taskHub(ctx)
-	return b, hub, err
-}
-
 // ListQueues returns all queues of the task hub.
 func (s *queueService) ListQueues(ctx context.Context, _ *reprisev1.ListQueuesRequest) (*reprisev1.ListQueuesResponse, error) {
-	b, hub, err := s.queues(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := b.Queues(ctx, hub)
+	all, err := s.backend.Queues(ctx, hub)
 	answer := &reprisev1.ListQueuesResponse{}
 	for _, q := range all {
 		answer.Queues = append(answer.Queues, wire.FromQueue(q))
@@ -57,7 +37,7 @@ func (s *queueService) ListQueues(ctx context.Context, _ *reprisev1.ListQueuesRe
 
 // GetQueue describes a queue.
 func (s *queueService) GetQueue(ctx context.Context, m *reprisev1.GetQueueRequest) (*reprisev1.GetQueueResponse, error) {
-	b, hub, err := s.queues(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +45,7 @@ func (s *queueService) GetQueue(ctx context.Context, m *reprisev1.GetQueueReques
 	if query.Max, err = keysPerPage(m.GetMax()); err != nil {
 		return nil, err
 	}
-	d, err := b.Queue(ctx, hub, query)
+	d, err := s.backend.Queue(ctx, hub, query)
 	return wire.FromQueueDetail(d), err
 }
 
@@ -98,7 +78,7 @@ func declaration(m *reprisev1.DeclareQueueRequest) history.QueueChange {
 }
 
 func (s *queueService) change(ctx context.Context, c history.QueueChange) (history.QueueState, error) {
-	b, hub, err := s.queues(ctx)
+	hub, err := taskHub(ctx)
 	if err != nil {
 		return history.QueueState{}, err
 	}
@@ -106,7 +86,7 @@ func (s *queueService) change(ctx context.Context, c history.QueueChange) (histo
 	if err != nil {
 		return history.QueueState{}, err
 	}
-	return b.ChangeQueue(ctx, hub, c, who)
+	return s.backend.ChangeQueue(ctx, hub, c, who)
 }
 
 // subjectOfQueue says what a change does, for the audit log.

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// receiptService has the calls that leave a receipt. They have names of their own, so that older nodes refuse them.
+// receiptService has the calls that leave a receipt.
 type receiptService struct {
 	reprisev1.UnimplementedReceiptServiceServer
 	plain *taskHubService

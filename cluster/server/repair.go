@@ -5,26 +5,15 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// RepairBackend is the part of a [Backend] that repairs pending activities.
-type RepairBackend interface {
-	// RetryNow returns when the end of the back-off is committed.
-	RetryNow(ctx context.Context, req leader.RetryNowRequest) error
-	// Resolve returns when the outcome is committed.
-	Resolve(ctx context.Context, req leader.ResolveRequest) error
-}
-
-var _ RepairBackend = (*cluster.Node)(nil)
-
 // repairService changes pending activities.
 type repairService struct {
 	reprisev1.UnimplementedRepairServiceServer
-	backend RepairBackend
+	backend Backend
 }
 
 // RetryActivity ends the back-off of an activity.

@@ -3,9 +3,6 @@ package server
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/api/reprisev1"
 )
 
@@ -17,11 +14,5 @@ type replaceService struct {
 
 // ReplaceReplicas orders a node to replace its replicas.
 func (s *replaceService) ReplaceReplicas(ctx context.Context, m *reprisev1.ReplaceReplicasRequest) (*reprisev1.ReplaceReplicasResponse, error) {
-	b, ok := s.backend.(interface {
-		ReplaceReplicas(ctx context.Context, name string) error
-	})
-	if !ok {
-		return nil, status.Error(codes.Unimplemented, "this backend cannot replace replicas")
-	}
-	return &reprisev1.ReplaceReplicasResponse{}, b.ReplaceReplicas(ctx, m.GetNode())
+	return &reprisev1.ReplaceReplicasResponse{}, s.backend.ReplaceReplicas(ctx, m.GetNode())
 }

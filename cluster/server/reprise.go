@@ -72,10 +72,7 @@ func (s *repriseService) GetRoutes(ctx context.Context, _ *reprisev1.GetRoutesRe
 	if err != nil {
 		return nil, err
 	}
-	m := &reprisev1.GetRoutesResponse{}
-	if member, ok := s.backend.(clusterMember); ok {
-		m.ClusterId = member.ClusterID()
-	}
+	m := &reprisev1.GetRoutesResponse{ClusterId: s.backend.ClusterID()}
 	address := map[string]string{}
 	for _, n := range d.Nodes {
 		if n.State != cluster.NodeAlive || n.APIAddr == "" {

@@ -12,11 +12,8 @@ import (
 // reusePolicy understands both forms of the policy. In the current form there is no action, and
 // instances in the given statuses may be replaced. In the old form of the Go SDK, the action
 // says what happens in these statuses. Our own client also sends the statuses in which an
-// instance is used. Nil means the default policy.
+// instance is used. Without a policy, any existing instance refuses the start.
 func reusePolicy(p *durabletask.OrchestrationIdReusePolicy) (leader.ReusePolicy, error) {
-	if p == nil {
-		return nil, nil
-	}
 	action := leader.Replace
 	switch p.GetAction() {
 	case durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_ERROR:
@@ -27,7 +24,7 @@ func reusePolicy(p *durabletask.OrchestrationIdReusePolicy) (leader.ReusePolicy,
 	default:
 		return nil, fmt.Errorf("%w: unknown reuse action %d", leader.ErrInvalid, p.GetAction())
 	}
-	policy := leader.ReusePolicy{}
+	policy := leader.ReusePolicy{} // not nil, for which a leader of release 0.6 may replace an ended instance
 	add := func(statuses []durabletask.OrchestrationStatus, action leader.ReuseAction) error {
 		for _, s := range statuses {
 			if s < 0 || s > durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED {

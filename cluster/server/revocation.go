@@ -13,25 +13,10 @@ import (
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
-// revoker has the methods of a node that the service calls.
-type revoker interface {
-	RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error)
-	RevokeCertificate(ctx context.Context, t certs.Target, undo bool) (untold []string, err error)
-	Revocations(ctx context.Context) (certs.Revoked, error)
-}
-
 // revocationService revokes certificates. Package certs says what a revocation refuses, and package control commits it.
 type revocationService struct {
 	reprisev1.UnimplementedRevocationServiceServer
-	backend revoker
-}
-
-// newRevocationService returns the service of a server's backend. If that is no [revoker], all calls fail as unimplemented.
-func newRevocationService(backend any) reprisev1.RevocationServiceServer {
-	if b, ok := backend.(revoker); ok {
-		return revocationService{backend: b}
-	}
-	return reprisev1.UnimplementedRevocationServiceServer{}
+	backend Backend
 }
 
 // RevokeNode removes a node, and revokes its certificates.

@@ -5,26 +5,14 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
-
-// ScheduleBackend is the part of a [Backend] for schedules.
-type ScheduleBackend interface {
-	// ChangeSchedule returns when the command is done, and committed.
-	ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error)
-	// Schedule describes a schedule.
-	Schedule(ctx context.Context, hub history.TaskHub, name string) (schedule.View, error)
-	// Schedules returns a page of the schedules of a task hub.
-	Schedules(ctx context.Context, hub history.TaskHub, cursor string, limit int) (all []schedule.View, next string, err error)
-}
 
 // scheduleService manages schedules.
 type scheduleService struct {
 	reprisev1.UnimplementedScheduleServiceServer
-	backend ScheduleBackend
+	backend Backend
 }
 
 // maxSchedulesPerPage is the largest page of a list.

@@ -64,6 +64,7 @@ type Config struct {
 
 // Server serves the gRPC services of a node. It is safe for concurrent use.
 type Server struct {
+	backend   Backend
 	grpc      *grpc.Server
 	metrics   *metrics
 	access    *access.Control
@@ -75,10 +76,6 @@ type Server struct {
 	inflating chan struct{}          // has an item while a large compressed request is read
 	methods   map[string]unaryMethod // by full name; fixed after New
 	readers   sync.WaitGroup         // of streams of calls, and of reflection
-	// refusals is nil if the backend counts none.
-	refusals refusalCounter
-	// awaiter is nil if the backend awaits no workers.
-	awaiter answerAwaiter
 	// stopping is canceled when the server stops. Then long waits end, and their clients
 	// try another node.
 	stopping context.Context
@@ -93,10 +90,8 @@ func New(b Backend, c Config) *Server {
 	if node, ok := b.(*cluster.Node); ok && c.Access == nil {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
-	s := &Server{metrics: newMetrics(), access: c.Access, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
-	s.memory, s.codec, s.inflating = budgetOf(b), newCodec(), make(chan struct{}, 1)
-	s.refusals, _ = b.(refusalCounter)
-	s.awaiter, _ = b.(answerAwaiter)
+	s := &Server{backend: b, metrics: newMetrics(), access: c.Access, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
+	s.memory, s.codec, s.inflating = b.MemoryBudget(), newCodec(), make(chan struct{}, 1)
 	s.codec.answers = s.memory.Answers
 	if c.Metrics != nil {
 		c.Metrics.MustRegister(s.metrics.all()...)
@@ -141,7 +136,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterListServiceServer(services, &listService{backend: b})
 	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
 	reprisev1.RegisterTimelineServiceServer(services, &timelineService{backend: b})
-	reprisev1.RegisterRevocationServiceServer(services, newRevocationService(b))
+	reprisev1.RegisterRevocationServiceServer(services, revocationService{backend: b})
 	reprisev1.RegisterDrainServiceServer(services, &drainService{backend: b})
 	reprisev1.RegisterReplaceServiceServer(services, &replaceService{backend: b})
 	reprisev1.RegisterCompactServiceServer(services, &compactService{backend: b})
@@ -153,9 +148,9 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterStreamServiceServer(services, &streamService{server: s, backend: b})
 	reprisev1.RegisterBackupServiceServer(services, &backupService{backend: b})
 	reprisev1.RegisterResumeServiceServer(services, &resumeService{backend: b})
-	reprisev1.RegisterFreezeServiceServer(services, newFreezeService(b))
+	reprisev1.RegisterFreezeServiceServer(services, &freezeService{backend: b})
 	reprisev1.RegisterTaskHubServiceServer(services, &hubService{backend: b})
-	reprisev1.RegisterOrchestrationServiceServer(services, &orchestrationService{server: s, backend: b, starts: b})
+	reprisev1.RegisterOrchestrationServiceServer(services, &orchestrationService{server: s, backend: b})
 	reprisev1.RegisterQueuedStartServiceServer(services, &queuedStartService{backend: b})
 	healthgrpc.RegisterHealthServer(services, &healthService{server: s, ready: c.Ready})
 	reprisev1.RegisterActivityServiceServer(services, &activityService{backend: b})

@@ -18,7 +18,7 @@ var errShed = errors.New("the cluster is busy and does its own work first; try a
 
 // shedder refuses dispensable reads before other calls suffer. It is safe for concurrent use.
 type shedder struct {
-	backend NewsBackend
+	backend Backend
 	running atomic.Int64
 }
 

@@ -12,16 +12,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// SteerBackend is the part of a [Backend] that suspends, resumes and restarts instances.
-type SteerBackend interface {
-	// Suspend returns when the instance is suspended. One that has ended stays as it is.
-	Suspend(ctx context.Context, req leader.SuspendRequest) error
-	// Resume returns when the instance is resumed. One that is not suspended stays as it is.
-	Resume(ctx context.Context, req leader.ResumeRequest) error
-	// Restart returns when the start of the new instance is committed.
-	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
-}
-
 // SuspendInstance keeps the code of an instance from running.
 func (s *taskHubService) SuspendInstance(ctx context.Context, m *durabletask.SuspendRequest) (*emptypb.Empty, error) {
 	ref, who, err := changedInstance(ctx, m.GetInstanceId())

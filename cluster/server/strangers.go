@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 )
 
@@ -106,13 +105,6 @@ func (s *Server) readPublic(read func(any) error) func(any) error {
 	}
 }
 
-// answerAwaiter is a backend that waits for the answers of workers whose tokens have expired.
-type answerAwaiter interface {
-	AnswerRefused(ctx context.Context, a workers.Answer, refusal error) error
-}
-
-var _ answerAwaiter = (*cluster.Node)(nil)
-
 // awaitedAnswer is the answer to an activity or to operations.
 type awaitedAnswer interface {
 	proto.Message
@@ -130,7 +122,7 @@ var awaitedAnswers = map[string]awaitedAnswer{
 // not been read.
 func (s *Server) noteRefusedAnswer(ctx context.Context, log *slog.Logger, method string, req any, refusal error) {
 	from, err := workerOf(ctx)
-	if err != nil || awaitedAnswers[method] == nil || s.awaiter == nil {
+	if err != nil || awaitedAnswers[method] == nil {
 		return
 	}
 	m, read := req.(awaitedAnswer)
@@ -150,7 +142,7 @@ func (s *Server) noteRefusedAnswer(ctx context.Context, log *slog.Logger, method
 		}
 	}
 	if err == nil {
-		err = s.awaiter.AnswerRefused(ctx, workers.Answer{From: from, Token: m.GetCompletionToken(), Message: m}, refusal)
+		err = s.backend.AnswerRefused(ctx, workers.Answer{From: from, Token: m.GetCompletionToken(), Message: m}, refusal)
 	}
 	if err != nil {
 		log.Debug("node did not learn of a refused answer", "error", err)

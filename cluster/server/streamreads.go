@@ -6,11 +6,8 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -25,14 +22,6 @@ const (
 	framingBytes = 32
 )
 
-// streamBackend is a [Backend] that has streams.
-type streamBackend interface {
-	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
-	Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error)
-}
-
-var _ streamBackend = (*cluster.Node)(nil)
-
 // streamService reads the streams of instances.
 type streamService struct {
 	reprisev1.UnimplementedStreamServiceServer
@@ -40,23 +29,13 @@ type streamService struct {
 	backend Backend
 }
 
-// streams returns the backend and the instance of a call.
-func (s *streamService) streams(ctx context.Context, id string) (streamBackend, leader.InstanceRef, error) {
-	b, ok := s.backend.(streamBackend)
-	if !ok {
-		return nil, leader.InstanceRef{}, status.Error(codes.Unimplemented, "this backend has no streams")
-	}
-	ref, err := instanceRef(ctx, id)
-	return b, ref, err
-}
-
 // ListStreams returns the streams of an instance.
 func (s *streamService) ListStreams(ctx context.Context, m *reprisev1.ListStreamsRequest) (*reprisev1.ListStreamsResponse, error) {
-	b, ref, err := s.streams(ctx, m.GetInstanceId())
+	ref, err := instanceRef(ctx, m.GetInstanceId())
 	if err != nil {
 		return nil, err
 	}
-	all, err := b.Streams(ctx, leader.StreamsRequest{Instance: ref, Run: run(ctx)})
+	all, err := s.backend.Streams(ctx, leader.StreamsRequest{Instance: ref, Run: run(ctx)})
 	if err != nil {
 		return nil, fmt.Errorf("list the streams of %q: %w", ref.ID, err)
 	}
@@ -70,7 +49,7 @@ func (s *streamService) ListStreams(ctx context.Context, m *reprisev1.ListStream
 // ReadStream sends a portion of a stream. The reader calls again when it has dealt with that.
 func (s *streamService) ReadStream(m *reprisev1.ReadStreamRequest, out grpc.ServerStreamingServer[reprisev1.ReadStreamResponse]) error {
 	ctx := out.Context()
-	b, ref, err := s.streams(ctx, m.GetInstanceId())
+	ref, err := instanceRef(ctx, m.GetInstanceId())
 	if err != nil {
 		return err
 	}
@@ -83,7 +62,7 @@ func (s *streamService) ReadStream(m *reprisev1.ReadStreamRequest, out grpc.Serv
 		Stream: m.GetStream(), After: history.StreamCursor(m.GetAfter()), FinalOnly: m.GetFinalOnly(),
 	}
 	for p, first := (portion{}), true; ; first = false {
-		page, err := b.ReadStream(ctx, req)
+		page, err := s.backend.ReadStream(ctx, req)
 		if err != nil {
 			return fmt.Errorf("read stream %q of %q: %w", req.Stream, ref.ID, err)
 		}

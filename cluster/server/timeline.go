@@ -11,15 +11,9 @@ import (
 	"github.com/reprise-run/reprise/timeline"
 )
 
-// TimelineBackend is the part of a [Backend] that shows histories to people.
-type TimelineBackend interface {
-	Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error)
-	HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error)
-}
-
 type timelineService struct {
 	reprisev1.UnimplementedTimelineServiceServer
-	backend TimelineBackend
+	backend Backend
 }
 
 // GetTimeline returns when the steps of an orchestration ran.

@@ -7,18 +7,11 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
-	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/why"
 )
-
-// WhyBackend is the part of a [Backend] that explains why instances do not move.
-type WhyBackend interface {
-	Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error)
-}
 
 type whyService struct {
 	reprisev1.UnimplementedWhyServiceServer
-	backend WhyBackend
+	backend Backend
 }
 
 // Why explains an orchestration or an entity.

@@ -20,16 +20,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// WorkBackend is the part of a [Backend] that serves workers.
-type WorkBackend interface {
-	// ConnectWorker sends work items until the worker is gone.
-	ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error
-	// AnswerWorkItem ignores an answer that is not wanted any more.
-	AnswerWorkItem(ctx context.Context, a workers.Answer) error
-	// StreamWorkItemHistory sends the past events that a work item has left out.
-	StreamWorkItemHistory(ctx context.Context, from workers.Caller, id history.InstanceID, send func(*durabletask.HistoryChunk) error) error
-}
-
 // GetWorkItems connects a worker.
 func (s *taskHubService) GetWorkItems(m *durabletask.GetWorkItemsRequest, out grpc.ServerStreamingServer[durabletask.WorkItem]) error {
 	ctx := out.Context()

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -12,16 +11,13 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// These marks stand before waits_for in a filter with a release, or with conditions on tags. Older programs drop those, and
-// a purge would then delete too much. They keep the mark, which makes the rest of the filter invalid.
-const releaseMark, conditionsMark = "by-release:", "tag-conditions:"
-
 // Filter reads a filter.
 func Filter(m *reprisev1.InstanceFilter) history.Filter {
 	f := history.Filter{
 		Name: m.GetName(), Version: m.GetVersion(), IDPrefix: history.InstanceID(m.GetIdPrefix()),
 		Tags: m.GetTags(), Parent: history.InstanceID(m.GetParent()), WaitsFor: m.GetWaitsFor(), Failure: m.GetFailure(),
 		Created: period(m.GetCreated()), Changed: period(m.GetChanged()), Completed: period(m.GetCompleted()), TopLevel: m.GetTopLevel(),
+		Release: m.GetRelease(),
 	}
 	for _, s := range m.GetStatus() {
 		f.Status = append(f.Status, history.Status(s))
@@ -29,12 +25,7 @@ func Filter(m *reprisev1.InstanceFilter) history.Filter {
 	for _, c := range m.GetWhere() {
 		f.Where = append(f.Where, history.TagCondition{Key: c.GetKey(), Operator: history.TagOperator(c.GetOperator()), Values: c.GetValues()})
 	}
-	if f.Release = m.GetRelease(); f.Release != "" {
-		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, releaseMark)
-	}
-	if len(f.Where) > 0 {
-		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, conditionsMark)
-	}
+	unmarkFilter(&f)
 	return f
 }
 
@@ -43,18 +34,13 @@ func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 	m := &reprisev1.InstanceFilter{
 		Name: f.Name, Version: f.Version, IdPrefix: string(f.IDPrefix), Tags: f.Tags, Parent: string(f.Parent), WaitsFor: f.WaitsFor, Failure: f.Failure,
 		Created: fromPeriod(f.Created), Changed: fromPeriod(f.Changed), Completed: fromPeriod(f.Completed), TopLevel: f.TopLevel,
+		Release: text(cmp.Or(history.ReleaseName(f.Release), f.Release)),
 	}
 	for _, s := range f.Status {
 		m.Status = append(m.Status, durabletask.OrchestrationStatus(s))
 	}
 	for _, c := range f.Where {
 		m.Where = append(m.Where, &reprisev1.TagCondition{Key: c.Key, Operator: string(c.Operator), Values: c.Values})
-	}
-	if len(f.Where) > 0 {
-		m.WaitsFor = conditionsMark + f.WaitsFor
-	}
-	if f.Release != "" {
-		m.Release, m.WaitsFor = text(cmp.Or(history.ReleaseName(f.Release), f.Release)), releaseMark+m.WaitsFor
 	}
 	return m
 }

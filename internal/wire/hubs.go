@@ -41,6 +41,7 @@ func FromHubSettings(s history.HubSettings) *reprisev1.TaskHubSettings {
 			m.ProtoReflect().Set(fieldOfSetting(m, row), protoreflect.ValueOf(value))
 		}
 	}
+	protectHub(m)
 	return m
 }
 

@@ -47,17 +47,17 @@ func Plan(m *reprisev1.Plan) *history.Plan {
 	return p
 }
 
-// FromGuard returns the wire form of a guard, which may be nil.
+// FromGuard returns the wire form of a guard. It is never nil, because a node of release 0.6 would then rewind unguarded.
 func FromGuard(g *history.Guard) *durabletask.RewindGuard {
 	if g == nil {
-		return nil
+		return &durabletask.RewindGuard{}
 	}
 	return &durabletask.RewindGuard{From: text(g.From), Decisions: fromDecisions(g.Decisions)}
 }
 
-// Guard is the inverse of [FromGuard].
+// Guard is the inverse of [FromGuard]. It returns nil if there is no decision.
 func Guard(m *durabletask.RewindGuard) *history.Guard {
-	if m == nil {
+	if m.GetFrom() == "" && len(m.GetDecisions()) == 0 {
 		return nil
 	}
 	return &history.Guard{From: m.From, Decisions: decisions(m.Decisions)}

@@ -24,13 +24,12 @@ func ScheduleSpec(m *reprisev1.ScheduleSpec) schedule.Spec {
 			Input: Payload(to.GetInput()), Template: to.GetTemplate(),
 		},
 		Overlap: schedule.Overlap(m.GetOverlap()), Missed: schedule.Missed(m.GetMissed()), TooLate: scheduleDuration(m.GetTooLate()),
-		KeepLastResult: m.GetKeepLastResult(),
 	}
 }
 
 // FromScheduleSpec is the inverse of [ScheduleSpec].
 func FromScheduleSpec(s schedule.Spec) *reprisev1.ScheduleSpec {
-	return &reprisev1.ScheduleSpec{
+	m := &reprisev1.ScheduleSpec{
 		Name: s.Name, Description: s.Description, Tags: s.Tags,
 		Cron: s.Cron, Every: fromScheduleDuration(s.Every), Zone: s.Zone, Jitter: fromScheduleDuration(s.Jitter),
 		From: FromTime(s.From), Until: FromTime(s.Until), Runs: s.Runs,
@@ -40,8 +39,9 @@ func FromScheduleSpec(s schedule.Spec) *reprisev1.ScheduleSpec {
 			Input: FromPayload(s.Target.Input), Template: s.Target.Template,
 		},
 		Overlap: string(s.Overlap), Missed: string(s.Missed), TooLate: fromScheduleDuration(s.TooLate),
-		KeepLastResult: s.KeepLastResult,
 	}
+	keepLastResult(m)
+	return m
 }
 
 func scheduleDuration(m *durationpb.Duration) schedule.Duration {

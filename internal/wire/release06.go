@@ -1,0 +1,53 @@
+package wire
+
+import (
+	"cmp"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/history"
+)
+
+// This file has what nodes and clients of release 0.6 send or need during an upgrade. In that release, some protections
+// are switches. The proto files reserve their numbers, and our messages say under these numbers that the switches are on.
+
+// protectHub keeps a node of 0.6 from turning off the protections of a task hub when it replaces the settings. It also
+// tells a command of 0.6 that rewinds are guarded.
+func protectHub(m *reprisev1.TaskHubSettings) {
+	const edition = 34
+	setReserved(m, edition, 2)
+}
+
+// keepLastResult asks a node of 0.6 to keep the last result of a schedule, and confirms that to a client of 0.6. Both
+// refuse the switch for a schedule that signals an entity.
+func keepLastResult(m *reprisev1.ScheduleSpec) {
+	const keepLastResult = 15
+	if m.GetTarget().GetEntity() == "" {
+		setReserved(m, keepLastResult, 1)
+	}
+}
+
+func setReserved(m proto.Message, field protowire.Number, value uint64) {
+	r := m.ProtoReflect()
+	r.SetUnknown(protowire.AppendVarint(protowire.AppendTag(r.GetUnknown(), field, protowire.VarintType), value))
+}
+
+// unmarkFilter removes the marks that 0.6 puts before waits_for in a filter with a release, or with conditions on tags.
+func unmarkFilter(f *history.Filter) {
+	if f.Release != "" {
+		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, "by-release:")
+	}
+	if len(f.Where) > 0 {
+		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, "tag-conditions:")
+	}
+}
+
+// unmarkRedo reads the action by which 0.6 names a rewind that redoes undone steps.
+func unmarkRedo(c *history.Change) {
+	if c.Action == "rewind and redo" {
+		c.Action, c.Undone = history.Rewind, cmp.Or(c.Undone, history.RedoUndone)
+	}
+}
