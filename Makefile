@@ -6,12 +6,12 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long hunt proofs deployment compat old-examples old-plans race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long test-all nightly hunt proofs deployment race exact sim flips quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-check: ## run all checks of CI
+check: ## run the checks of CI for each change
 	bash .ci/run
 
 fmt: ## format the Go files
@@ -20,26 +20,27 @@ fmt: ## format the Go files
 test: ## run the quick tests: unit tests, and a few of whole clusters
 	$(GO) test ./...
 
-test-long: ## run the full dose of each test that `make test` reduces or skips; ARGS go to go test
-	$(GO) run ./internal/testing/dose/testlong $(value ARGS)
+# The other packages do the same as in `make test`.
+LONG_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules --exclude-dir=testdata '^//go:build .*long|/testing/dose"' .)))
+
+test-long: ## run what `make test` reduces or skips, with few real processes, as CI does; ARGS go to go test
+	REPRISE_TEST_LONG=ci $(GO) test -tags=long -count=1 -timeout 30m $(value ARGS) $(LONG_PACKAGES)
+
+test-all: ## run the full dose of every test, also of all with real processes; ARGS go to go test
+	REPRISE_TEST_LONG=1 $(GO) test -tags=long -count=1 -timeout 3h $(value ARGS) ./...
+
+nightly: ## run the nightly checks: all tests, more of the race detector, and the static checks of tools/
+	bash .ci/run nightly
 
 hunt: ## look for bugs with new seeds, large doses and the race detector; failures go to hunt-failures/
 	scripts/hunt.sh $(value ARGS)
 
 proofs: TIME = 2h
-proofs: outcomes planted exact sim flips e2e-long aged life old-examples old-plans deployment ## run the long proofs of a release; it takes hours, so add -k
+proofs: nightly outcomes planted exact sim flips e2e-long aged ## run the long proofs of a release; it takes hours, so add -k
 
-deployment: ## test the packages, the Helm chart and the proxies, which CI does only after their files have changed
-	ALWAYS=1 bash .ci/run packaging chart proxies
-
-compat: ## compare API, commands, routes, metrics and forms with each release from 0.3 on
-	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/testing/compat ./cmd/reprise
-
-old-examples: ## run the examples of each release from 0.3 on, with their own tests, against this code
-	$(GO) test -count=1 -v -timeout 60m -tags=long -run TestExamplesOfEveryRelease ./e2e/olddata -examples
-
-old-plans: ## compare the unguarded rewinds of 100,000 generated histories with those of release 0.5
-	$(GO) test -count=1 -v -timeout 60m -tags=long ./internal/testing/oldplans -plans.histories=100000
+deployment: ## test only the packages, the Helm chart and the proxies
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 60m -tags=long ./e2e/install
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 30m -tags=long -run Proxies ./cmd/reprise
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race

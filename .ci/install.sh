@@ -21,9 +21,6 @@ browser() {
 # The tests with the JavaScript SDK and with Azurite need these and Node.js. Outside of CI they may be skipped, too.
 javascript() { [ -z "${CI:-}" ] || scripts/javascript.sh; }
 
-# A test puts a cluster behind HAProxy. Outside of CI it may be skipped.
-balancer() { [ -z "${CI:-}" ] || command -v haproxy || from_debian haproxy; }
-
 # A test runs the documented alerts with promtool. Outside of CI it may be skipped. Installing Debian's package would
 # start a server, so only this program is taken from it.
 alerts() {
@@ -33,11 +30,12 @@ alerts() {
   )
 }
 
-# The sections of deployment.sh call these in CI, and only if they run.
-install_for_packaging() { alerts && { python3 -m pip --version || from_debian python3-pip; } && from_conda docker-compose docker-compose; }
-install_for_proxies() { balancer && { command -v nginx || from_debian nginx-light; }; }
-install_for_chart() {
-  alerts && from_conda helm kubernetes-helm &&
+# The nightly tests of the packages, the Helm chart and the proxies need these.
+deployment() {
+  [ -n "${CI:-}" ] || return 0
+  { command -v haproxy || from_debian haproxy; } && { command -v nginx || from_debian nginx-light; } &&
+    { python3 -m pip --version || from_debian python3-pip; } &&
+    from_conda docker-compose docker-compose && from_conda helm kubernetes-helm &&
     from_conda 'kube-apiserver kube-controller-manager kubectl etcd' kubernetes-server kubernetes-client etcd
 }
 

@@ -42,7 +42,7 @@ not_run() { touch "$work/$section.not-run" && note "NOT RUN: $1"; }
 # report SECTION… fails if one of the sections has failed, or has not ended.
 report() {
   local name
-  for name in test test-long race; do
+  for name in test test-long test-all race; do
     [ ! -e "$work/$name.log" ] || slowest_packages $name
   done
   printf '\n=== %d s in all\n' "$SECONDS"
@@ -56,7 +56,7 @@ report() {
 
 slowest_packages() {
   printf '\n=== the slowest packages of %s\n' "$1"
-  awk -F '\t' '/^(ok  |FAIL)\t/ { printf "%5.0f s  %s  %s\n", $3, $2, $4 }' "$work/$1.log" | sort -rn | sed -n 1,12p
+  awk -F '\t' '/^(ok  |FAIL)\t/ { printf "%5.0f s  %s\n", $3, $2 }' "$work/$1.log" | sort -rn | sed -n 1,12p
 }
 
 # A viewer may keep only the end of the output. So the failures are repeated there, in at most 150 lines: each failed

@@ -54,9 +54,8 @@ var roles = map[string]func(){
 	roleOneBusyNode: runOneBusyNode,
 }
 
-// registryOf returns a registry of the edition that the benchmarks measure.
 func registryOf(binds ...func(*reprise.Registry)) *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Edition(2))
+	r := reprise.NewRegistry()
 	for _, bind := range binds {
 		bind(r)
 	}

@@ -184,7 +184,7 @@ func BenchmarkBadDayCrash(b *testing.B) {
 
 // An activity that calls os.Exit is held after at most five deaths of real processes.
 func TestCulpritEndsFewProcesses(t *testing.T) {
-	dose.FullOnly(t, "it starts processes")
+	dose.ProofOnly(t, "it starts processes")
 	c, err := testcluster.Start(t.Context(), testcluster.Config{Dir: t.TempDir(), Nodes: 3, Partitions: 4, Role: roleNode})
 	if err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ type distantCluster struct {
 }
 
 func distantCode() *reprise.Registry {
-	r, step := reprise.NewRegistry(reprise.Edition(2)), reprise.NewActivity[[]byte, []byte]("distant-step")
+	r, step := reprise.NewRegistry(), reprise.NewActivity[[]byte, []byte]("distant-step")
 	reprise.Bind(r, step, func(_ context.Context, in []byte) ([]byte, error) { return distantNoise(len(in)), nil })
 	reprise.Bind(r, reprise.NewOrchestrator[[]byte, []byte]("distant"), func(o *reprise.Orchestration, v []byte) (_ []byte, err error) {
 		for i := 0; i < 5 && err == nil; i++ {

@@ -148,7 +148,7 @@ func (hs *hoarders) replays(b *testing.B) int {
 // An execution outgrows a node of 256 MiB. It is parked, the node stays within its limit and serves others, and the
 // instance goes on when the node has more memory.
 func TestExecutionThatOutgrowsItsNode(t *testing.T) {
-	dose.FullOnly(t, "starts a process")
+	dose.ProofOnly(t, "starts a process")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	must := func(err error) {

@@ -93,7 +93,7 @@ func awaitHeld(ctx context.Context, api *client.Client, patience time.Duration) 
 // startLethal starts an instance, and insists as a caller would.
 func startLethal(ctx context.Context, api *client.Client, id, how string, opts ...client.StartOption) {
 	for ctx.Err() == nil {
-		if _, err := client.Run(ctx, api, lethal, how, append(opts, client.WithID(history.InstanceID(id)), client.UseExisting())...); err == nil {
+		if _, err := client.Run(ctx, api, lethal, how, append(opts, client.StartOnce(history.InstanceID(id)))...); err == nil {
 			return
 		}
 		_ = wait(ctx, 200*time.Millisecond) // the loop looks at ctx
@@ -128,7 +128,7 @@ func BenchmarkBadDayLethalOrchestrator(b *testing.B) {
 }
 
 func TestCodeThatEndsRealProcessesIsHeld(t *testing.T) {
-	dose.FullOnly(t, "it starts processes")
+	dose.ProofOnly(t, "it starts processes")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c, err := testcluster.Start(ctx, testcluster.Config{Dir: t.TempDir(), Nodes: 3, Partitions: 3, Role: roleNode})

@@ -8,7 +8,7 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 
 # Each part gets the directory for what it keeps.
-long() { REPRISE_TEST_LONG=hunt go run ./internal/testing/dose/testlong -timeout=60m -artifacts -outputdir="$1"; }
+long() { REPRISE_TEST_LONG=hunt go test -tags=long -count=1 -timeout=4h -artifacts -outputdir="$1" ./...; }
 exact() { go test -count=1 -timeout 60m -run TestExactRuns ./partition/leader -exact.seed=$((RANDOM << 15 | RANDOM)) -exact.runs=200; }
 outcomes() { go test -count=1 -timeout 0 -run TestHunt -tags=long ./internal/testing/outcomes -outcomes.hunt="${TIME:-10m}" -outcomes.keep="$1"; }
 # .ci/race.sh has the reason for -cpu=1.

@@ -5,6 +5,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -12,8 +15,9 @@ permissions:
 jobs:
   check:
     name: ${{ matrix.name }}
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
@@ -21,11 +25,9 @@ jobs:
           - name: static
             sections: modules javascript format workflow typescript vet lint analyzer
           - name: tests
-            sections: browser balancer alerts javascript postgres demo test compat test-long
+            sections: browser alerts javascript postgres demo test test-long
           - name: race
             sections: race
-          - name: deployment
-            sections: packaging chart proxies
     steps:
       - uses: actions/checkout@v5
         with:
@@ -36,5 +38,31 @@ jobs:
           go-version-file: go.mod
           cache: false # root has its own
       - uses: mamba-org/setup-micromamba@v2
-      # Root installs programs, and makes a network namespace for the chart.
+      # Root installs programs.
+      - run: sudo env "PATH=$PATH" CI=true bash .ci/run ${{ matrix.sections }}
+
+  nightly:
+    name: ${{ matrix.name }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: all tests
+            sections: browser alerts javascript postgres deployment tools test-all
+          - name: race on whole nodes
+            sections: race-nodes
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      # Root also makes a network namespace for the chart.
       - run: sudo env "PATH=$PATH" CI=true bash .ci/run ${{ matrix.sections }}

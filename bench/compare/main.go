@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 var (
@@ -131,7 +129,7 @@ func addFiles(dir, list string) error {
 			return err
 		}
 	}
-	return releases.FitImports(dir, dir)
+	return nil
 }
 
 // execute runs a command in a directory and returns its standard output.

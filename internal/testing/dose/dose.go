@@ -8,11 +8,14 @@ import (
 	"testing"
 )
 
-// Switch is the environment variable that turns on the full doses, if it is 1, or a hunt, if it is "hunt".
+// Switch is the environment variable that selects the run.
 const Switch = "REPRISE_TEST_LONG"
 
 // Full reports whether this is a run with the full doses.
-func Full() bool { return os.Getenv(Switch) == "1" || hunting() }
+func Full() bool { return os.Getenv(Switch) == "ci" || Proving() }
+
+// Proving reports whether this run has all tests, also those that call [ProofOnly].
+func Proving() bool { return os.Getenv(Switch) == "1" || hunting() }
 
 func hunting() bool { return os.Getenv(Switch) == "hunt" || hasOwnFlag(flag.CommandLine) }
 
@@ -40,6 +43,15 @@ func FullOnly(t testing.TB, reason string) {
 	t.Helper()
 	if !Full() {
 		t.Skipf("%s; run it with %s=1, or make test-long", reason, Switch)
+	}
+}
+
+// ProofOnly skips the test in a quick run and in CI. A test that starts real processes calls it, unless it is one
+// of the dozen that CONTRIBUTING.md lists. The reason says what it starts.
+func ProofOnly(t testing.TB, reason string) {
+	t.Helper()
+	if !Proving() {
+		t.Skipf("%s; run it with %s=1, or make test-all", reason, Switch)
 	}
 }
 

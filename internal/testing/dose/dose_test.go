@@ -6,7 +6,7 @@ import (
 )
 
 func TestSwitch(t *testing.T) {
-	for value, want := range map[string]string{"": "quick", "0": "quick", "1": "full", "hunt": "full"} {
+	for value, want := range map[string]string{"": "quick", "0": "quick", "ci": "full", "1": "full", "hunt": "full"} {
 		t.Setenv(Switch, value)
 		ran := "quick"
 		t.Run("slow", func(t *testing.T) {
@@ -19,8 +19,22 @@ func TestSwitch(t *testing.T) {
 	}
 }
 
+func TestCILeavesOutProofs(t *testing.T) {
+	for value, want := range map[string]bool{"": false, "ci": false, "1": true, "hunt": true} {
+		t.Setenv(Switch, value)
+		ran := false
+		t.Run("proof", func(t *testing.T) {
+			ProofOnly(t, "it stands for a test with processes")
+			ran = true
+		})
+		if ran != want {
+			t.Errorf("%s=%s: the proof has run: %v, want %v", Switch, value, ran, want)
+		}
+	}
+}
+
 func TestOnlyHuntsTakeNewSeeds(t *testing.T) {
-	for value, want := range map[string]bool{"": false, "1": false, "hunt": true} {
+	for value, want := range map[string]bool{"": false, "ci": false, "1": false, "hunt": true} {
 		t.Setenv(Switch, value)
 		if large, seed := Hunt(false, true), Seed(0); large != want || (seed != 0) != want {
 			t.Errorf("%s=%s: the large dose is %v, and the seed %d", Switch, value, large, seed)

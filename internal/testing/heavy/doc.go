@@ -5,6 +5,6 @@
 //
 //	func TestMain(m *testing.M) { os.Exit(heavy.Run(m)) }
 //
-// In a run with the full doses (see internal/testing/dose), a lock file for each user then makes them
-// wait for each other. The quick doses are light, and do not wait.
+// In a run of all tests (see [dose.Proving]), a lock file for each user then makes them wait for each other.
+// The quick run and CI start few processes, and do not wait.
 package heavy

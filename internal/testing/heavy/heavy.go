@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
-// Run runs the tests and returns the exit code. Before the full doses, it waits until no other
+// Run runs the tests and returns the exit code. In a run of all tests, it first waits until no other
 // heavy package runs. If the lock file cannot be used, it prints the error and runs the tests anyway.
 func Run(m *testing.M) int {
-	flag.Parse() // flags can ask for the full doses
-	if !dose.Full() {
+	flag.Parse() // flags can ask for all tests
+	if !dose.Proving() {
 		return m.Run()
 	}
 	name := filepath.Join(os.TempDir(), fmt.Sprintf("reprise-heavy-tests-%d.lock", os.Getuid()))

@@ -20,7 +20,7 @@ var foreign = []struct {
 	{"github.com/hashicorp/memberlist", []string{"cluster/internal/gossip"}, "cluster/internal/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster/internal/nodetest"}, "programs that do not use OpenTelemetry must not depend on it"},
 	{"github.com/hashicorp/cronexpr", []string{"internal/cron"}, "it is how release 0.3 reads cron expressions, for tests"},
-	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install", "internal/testing/compat"}, "only the analyzer and checks of the source need it"},
+	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install"}, "only the analyzer and checks of the source need it"},
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
 	{"net/http/pprof", []string{"internal/testing/testcluster"}, "it adds its routes to http.DefaultServeMux of each program; use cluster/internal/profiles"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},

@@ -27,7 +27,7 @@ var layers = []layer{
 	{name: "utilities", on: "data transport", packages: "internal/..."},
 	{name: "leader", on: "partition utilities", packages: "partition/leader/..."},
 	{name: "wire", on: "utilities", packages: "api/... internal/tether internal/wire internal/wiretext internal/workerwire"},
-	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption internal/replay internal/sameinput"},
+	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption oldruns internal/replay internal/sameinput"},
 	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
 	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkrewind otelreprise outbox/... preflight sse"},
 	{name: "worker", on: "client runtime", packages: "worker/..."},

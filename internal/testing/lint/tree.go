@@ -110,7 +110,6 @@ func (t *Tree) Check() []Finding {
 	found = append(found, t.checkDocs()...)
 	found = append(found, t.checkSize()...)
 	found = append(found, t.checkUnfinished()...)
-	found = append(found, t.checkDoses()...)
 	found = append(found, t.checkReasons()...)
 	sort.SliceStable(found, func(i, j int) bool {
 		if found[i].File != found[j].File {
