@@ -19,7 +19,7 @@ import (
 
 // TestAccess: a colleague gets the right to read, cannot do more, and loses it while the node runs.
 func TestAccess(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "access.yaml")

@@ -162,7 +162,7 @@ func TestCommands(t *testing.T) {
 
 // TestUnreachable: no node answers, with and without --timeout.
 func TestUnreachable(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	c := newNode(t, "dead").client()
 	c.run(t, "status", "a", "--timeout", "300ms").want(t, 4, "", "cluster not reachable", "300ms")
@@ -171,7 +171,7 @@ func TestUnreachable(t *testing.T) {
 
 // TestSettings: settings from flags, environment and file, and invalid ones.
 func TestSettings(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1")
 	file := filepath.Join(t.TempDir(), "node.yaml")

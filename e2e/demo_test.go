@@ -16,7 +16,7 @@ import (
 
 // TestDemo: the demo prints each of its steps.
 func TestDemo(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir := t.TempDir()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -76,7 +76,7 @@ func TestDemo(t *testing.T) {
 
 // TestDemoRefuses: the directory has too few files.
 func TestDemoRefuses(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "one"), "word")

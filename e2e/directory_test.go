@@ -17,7 +17,7 @@ import (
 
 // TestAddressesInUse: another node uses an address or the directory.
 func TestAddressesInUse(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	first := newNode(t, "n1")
 	first.start(t)
@@ -45,7 +45,7 @@ func TestAddressesInUse(t *testing.T) {
 // TestDirectoriesRefused: the node refuses an unusable directory, says what to do, and
 // changes nothing in it.
 func TestDirectoriesRefused(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--samples")
 	n.start(t)

@@ -26,6 +26,9 @@
 // orchestrators that this package had then: keep the load compatible. The previous release is
 // the newest one with a lower format level.
 //
+// TestOpenRuns and TestOpenRunsOnWorkers let that release begin sagas, races and rewinds, under the old rules and under
+// today's. This release ends them, and a bank outside the cluster checks their effects.
+//
 // # The life of a cluster
 //
 // TestLife ("make life") begins with three nodes of the previous release. Under load, it upgrades
@@ -45,5 +48,6 @@
 //
 // # Doses
 //
-// With only the tag long, the storm has one kill, and the program is not built. "make e2e" runs all tests.
+// With only the tag long, the storm has one kill, and the program is not built. CI leaves out the tests that call
+// dose.ProofOnly. "make e2e" runs all tests.
 package e2e

@@ -2,14 +2,7 @@
 
 package e2e
 
-import (
-	"context"
-	"fmt"
-	"strings"
-
-	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/client"
-)
+import "github.com/reprise-run/reprise"
 
 // An entity that follows an orchestration, and an orchestration that calls it.
 var (
@@ -22,7 +15,7 @@ var (
 
 func bindFollower(r *reprise.Registry) {
 	reprise.Bind(r, follow, func(e *reprise.EntityContext, _ *int, _ reprise.None) (reprise.None, error) {
-		_, err := short.StartDetached(e, reprise.None{}, reprise.TellEnd(followed.Name()))
+		_, err := short.StartDetached(e, reprise.None{}, reprise.TellEndTo(followed))
 		return reprise.None{}, err
 	})
 	reprise.Bind(r, followed, func(_ *reprise.EntityContext, ends *int, _ reprise.Outcome) (reprise.None, error) {
@@ -33,13 +26,4 @@ func bindFollower(r *reprise.Registry) {
 	reprise.Bind(r, tryIt, func(o *reprise.Orchestration, _ reprise.None) (reprise.None, error) {
 		return follow.Call(o, follower.Key("a"), reprise.None{})
 	})
-}
-
-// useFollower returns [client.ErrRefused] if the cluster does not let entities follow orchestrations.
-func useFollower(ctx context.Context, api *client.Client) error {
-	_, err := client.Execute(ctx, api, tryIt, reprise.None{})
-	if err != nil && strings.Contains(err.Error(), `run "reprise cluster upgrade"`) {
-		return fmt.Errorf("%w: %w", client.ErrRefused, err)
-	}
-	return err
 }

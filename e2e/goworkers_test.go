@@ -32,7 +32,7 @@ var fleetSizes = []int{3, 20, 0, 6}
 // TestStormOfGoWorkers runs the orders on Go workers alone. Under constant load, it kills nodes, kills and stops
 // workers, and scales between 0 and 20 of them.
 func TestStormOfGoWorkers(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and about 35 workers")
+	dose.ProofOnly(t, "starts three nodes and about 35 workers")
 	seed := cmp.Or(*seedFlag, dose.Seed(1))
 	t.Logf("seed %d", seed)
 	c, api, ledger := cluster(t, "plain node")

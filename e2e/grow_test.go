@@ -53,7 +53,7 @@ func (d description) settled(nodes int) bool {
 // TestNameThatNobodyBinds: an orchestration waits until a node with its code joins, and its
 // status says so.
 func TestNameThatNobodyBinds(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	without := newNode(t, "n1")
 	without.start(t)
@@ -77,7 +77,7 @@ func TestNameThatNobodyBinds(t *testing.T) {
 
 // TestOneGrowsToThree: a cluster grows from one node to three. Then the first node can stop.
 func TestOneGrowsToThree(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	n1 := newNode(t, "n1", "--bootstrap-expect", "1", "--partitions", "6", "--samples")
 	n1.start(t)
@@ -129,7 +129,7 @@ func TestOneGrowsToThree(t *testing.T) {
 // TestSecondNodeComesAndGoes: somebody tries a second node, stops it and removes it. The first
 // one works on. The second one learns that it was removed.
 func TestSecondNodeComesAndGoes(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n1 := newNode(t, "n1", "--partitions", "2", "--samples")
 	n1.start(t)
@@ -162,7 +162,7 @@ func TestSecondNodeComesAndGoes(t *testing.T) {
 // TestNotFoundedYet: a node waits for another one to create a cluster. Its log and its
 // answers to clients say so.
 func TestNotFoundedYet(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n1, n2 := newNode(t, "n1", "--bootstrap-expect", "2"), newNode(t, "n2", "--bootstrap-expect", "2")
 	for _, n := range []*node{n1, n2} {
@@ -186,7 +186,7 @@ func TestNotFoundedYet(t *testing.T) {
 
 // TestAnotherClustersData: a node of one cluster does not join another one.
 func TestAnotherClustersData(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	a.start(t)

@@ -12,7 +12,7 @@ import (
 
 // A process that a signal kills has no exit code.
 func TestHangupIsAPlannedStop(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("under nohup, the node ignores SIGHUP, too")
 	}

@@ -14,7 +14,7 @@ import (
 
 // A node sends HTTP requests to the hosts that its flags allow.
 func TestHTTPCalls(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	endpoint := func() (host string) {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

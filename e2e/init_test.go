@@ -16,7 +16,7 @@ import (
 
 // TestInit follows the steps that "reprise init" prints. The nodes log all that they can, as JSON.
 func TestInit(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	program(t) // the build must not count against the limit of the first command
 	dir := filepath.Join(t.TempDir(), "our cluster")
@@ -51,11 +51,6 @@ func TestInit(t *testing.T) {
 	eventually(t, "all nodes vote and lead", func() bool { return ask[description](t, admin, "cluster").settled(3) })
 	admin.run(t, "start", "hello", "--id", "a", "--input", `["Oslo"]`, "--wait").want(t, 0, `["Hello, Oslo!"]`+"\n")
 	admin.run(t, "status", "a", "--token-file=").want(t, 5, "")
-	for _, hub := range ask[[]struct{ ParkNondeterministic bool }](t, admin, "hub", "list") {
-		if !hub.ParkNondeterministic {
-			t.Error("a task hub lacks the recommended settings")
-		}
-	}
 
 	port, err := freeaddr.Ports(4)
 	if err != nil {

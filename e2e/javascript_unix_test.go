@@ -15,7 +15,7 @@ import (
 
 // TestJavaScriptExample: with "reprise up", examples/javascript prints what its README shows.
 func TestJavaScriptExample(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	example := javascript.Open(t, "..", "examples/javascript")
 	readme, err := os.ReadFile("../examples/javascript/README.md")

@@ -22,7 +22,7 @@ import (
 // TestLife does to one cluster what its operators do over the years. One client starts orders and transfers all the
 // time. Every acknowledged orchestration must end with the right result, and the bank's total must never change.
 func TestLife(t *testing.T) {
-	dose.FullOnly(t, "builds another release, and starts five nodes and two workers")
+	dose.ProofOnly(t, "builds another release, and starts five nodes and two workers")
 	l := beginLife(t)
 
 	l.chapter("upgrade", l.upgrade)
@@ -73,11 +73,16 @@ func beginLife(t *testing.T) *life {
 }
 
 func (l *life) upgrade() {
-	l.restartEach(func(n *testcluster.Node) { n.Use("") })
+	old := previousProgram(l.t)
+	for _, program := range []string{"", old, ""} { // forward, back, and forward again
+		l.restartEach(func(n *testcluster.Node) { n.Use(program) })
+	}
 	l.await("all nodes support the new format level", func(d client.Cluster) bool { return len(d.UpgradeWaitsFor) == 0 })
 	if level, err := l.api.UpgradeCluster(l.ctx); level != nodes.FormatLevel || err != nil {
 		l.t.Fatalf("raise the format level: %d, %v; want %d", level, err, nodes.FormatLevel)
 	}
+	l.awaitWork()
+	refuses(l.ctx, l.t, old, l.cluster.Nodes[0])
 }
 
 func (l *life) moveToWorkers() {

@@ -73,7 +73,7 @@ func (b *tellers) serve(ctx context.Context, number int) error {
 // insist runs an orchestration once, and returns its result. It asks again while the cluster is unavailable.
 func insist[In, Out any](ctx context.Context, api *client.Client, o reprise.Orchestrator[In, Out], id string, in In) (Out, error) {
 	for {
-		out, err := client.Execute(ctx, api, o, in, client.WithID(history.InstanceID(id)), client.UseExisting())
+		out, err := client.Execute(ctx, api, o, in, client.StartOnce(history.InstanceID(id)))
 		// A frozen cluster refuses at once, so the loop needs a pause.
 		if !errors.Is(err, client.ErrUnavailable) || pause(ctx, 100*time.Millisecond) != nil {
 			return out, err

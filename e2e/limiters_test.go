@@ -146,7 +146,7 @@ func (p *provider) check(t *testing.T, activities ...string) {
 // TestLimitersThroughKills has nodes, a Go worker and the worker of an SDK call providers as often as their limiters
 // allow. It kills the owners of the limiters, and another node.
 func TestLimitersThroughKills(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	c, api, _ := cluster(t, "node")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

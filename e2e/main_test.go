@@ -27,9 +27,6 @@ func TestMain(m *testing.M) {
 		spec := testcluster.Self()
 		bind(r, newLedgerClient(spec.Extra, spec.Name))
 		bindLimited(r)
-		bindGreeter(r)
-		bindLooker(r)
-		bindEditionTeller(r)
 	}
 	testcluster.Main(map[string]func(){
 		"node":         func() { testcluster.RunNode(binding) },
@@ -38,8 +35,8 @@ func TestMain(m *testing.M) {
 		"busy":         keepCoreBusy,
 		"go worker":    runGoWorker,
 		lifeRole:       runLifeNode,
-		openRunsRole:   runOpenRunsNode,
-		openWorkerRole: runUpgradedWorker,
+		openRunsRole:   func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
+		openWorkerRole: func() { runOpenWorker() },
 		"memory":       func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
 	})
 	os.Exit(heavy.Run(m))

@@ -106,7 +106,7 @@ func bindMemory(r *reprise.Registry, gate string) {
 
 // TestMemoryWithLargestRequests: many clients send and read the largest payloads at once, over gRPC and HTTP.
 func TestMemoryWithLargestRequests(t *testing.T) {
-	dose.FullOnly(t, "starts processes")
+	dose.ProofOnly(t, "starts processes")
 	c := startLimited(t, forMegabytes, 0)
 	input := strings.Repeat("x", history.MaxPayloadBytes-2) // JSON adds quotes
 	count := 6 * *memoryScaleFlag
@@ -131,7 +131,7 @@ func TestMemoryWithLargestRequests(t *testing.T) {
 
 // TestMemoryWithLargeHistories: after a restart, histories that have about a node's memory together get an event each.
 func TestMemoryWithLargeHistories(t *testing.T) {
-	dose.FullOnly(t, "starts processes")
+	dose.ProofOnly(t, "starts processes")
 	const historyMiB, partitions = 24, 6
 	c := startLimited(t, forMegabytes, partitions)
 	count := 20 * *memoryScaleFlag
@@ -161,7 +161,7 @@ func TestMemoryWithLargeHistories(t *testing.T) {
 
 // TestMemoryWithWaitingInputs: orchestrations schedule more input at once than a node has memory, and it waits.
 func TestMemoryWithWaitingInputs(t *testing.T) {
-	dose.FullOnly(t, "starts processes")
+	dose.ProofOnly(t, "starts processes")
 	const inputs = 5
 	c := startLimited(t, forMegabytes, 0)
 	count := 120 * *memoryScaleFlag
@@ -179,7 +179,7 @@ func TestMemoryWithWaitingInputs(t *testing.T) {
 
 // TestMemoryWithFullCaches: the most partitions get more ordinary work than the caches of the stores and logs hold.
 func TestMemoryWithFullCaches(t *testing.T) {
-	dose.FullOnly(t, "starts processes")
+	dose.ProofOnly(t, "starts processes")
 	c := startLimited(t, 256, 64)
 	input, count := strings.Repeat("x", 50<<10), 1000**memoryScaleFlag
 	c.each(count, 200, func(i int) error {

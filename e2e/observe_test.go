@@ -14,7 +14,7 @@ import (
 
 // TestObserved: a node serves metrics, health and, with --pprof, profiles.
 func TestObserved(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	at, err := freeaddr.Loopback()
 	if err != nil {

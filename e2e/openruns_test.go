@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +21,8 @@ import (
 
 // The waves have the same runs, whose IDs begin with the wave. They differ in when the bank answers.
 const (
-	belowLevel  = "below"  // before the format level rises
-	acrossLevel = "across" // after that, to attempts that have begun before
-	aboveLevel  = "above"  // after another restart, to attempts that have begun at the new level
+	firstStart  = "first"  // after the first start of this release
+	secondStart = "second" // after another restart
 )
 
 // openRuns are killed at the step with "!", or at the undo of the step with "~". See [openAction] and [teller] for
@@ -49,44 +47,31 @@ var openRuns = []struct {
 
 const openStream = "p1 w1-before w1-after p2 w2!-before w2!-after p3"
 
-// withRecommended is the environment variable that gives a node of this release [reprise.Recommended].
-const withRecommended = "E2E_RECOMMENDED"
-
-func runOpenRunsNode() {
-	testcluster.RunNode(func(r *reprise.Registry) {
-		if os.Getenv(withRecommended) != "" {
-			reprise.Recommended()(r)
-		}
-		bindOpenRuns(r)
-	}, allowSlowLocals)
-}
-
 // TestOpenRuns kills a node of the previous release in the middle of sagas, local activities, queues and streams.
-// This release ends the runs, and a bank outside the node says what they have done.
+// This release ends the runs, and a bank outside the node says what they have done. The node has no peers, so it takes
+// the new format level at once.
 func TestOpenRuns(t *testing.T) {
 	dose.FullOnly(t, "builds another release")
 	old := previousProgram(t)
-	for name, env := range map[string][]string{"same options": nil, "recommended": {withRecommended + "=1"}} {
-		t.Run(name, func(t *testing.T) {
+	for _, edition := range []int{0, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
 			t.Parallel() // they mostly wait
-			waves := []string{belowLevel, acrossLevel, aboveLevel}
-			s := startOpenStory(t, testcluster.Config{Nodes: 1, Role: openRunsRole, Program: old}, waves)
+			waves := []string{firstStart, secondStart}
+			s := startOpenStory(t, testcluster.Config{Nodes: 1, Role: openRunsRole, Program: old, Env: []string{inOldEdition(edition)}}, waves)
 			for _, wave := range waves {
 				s.open(wave)
 			}
 			s.node.Use("")
-			s.node.SetEnv(env...)
 			s.restart(s.node.Kill, waves...)
-			s.finish(belowLevel)
+			s.awaitLevel(layout.FormatLevel)
+			s.finish(firstStart)
 
-			s.raiseLevel()
-			s.finish(acrossLevel)
-
-			s.restart(s.node.Stop, aboveLevel) // after a second crash, the node would try the held steps one at a time
-			s.finish(aboveLevel)
+			s.restart(s.node.Stop, secondStart) // after a second crash, the node would try the held steps one at a time
+			s.finish(secondStart)
 			for _, wave := range waves {
 				s.judge(wave)
 			}
+			refuses(s.ctx, t, old, s.node)
 		})
 	}
 }
@@ -100,7 +85,6 @@ type openStory struct {
 	api     *client.Client
 	bank    *teller
 	bankURL string
-	guard   *history.Guard           // of rewinds; the previous release has none
 	readers map[string][]*openReader // by wave
 }
 
@@ -111,13 +95,19 @@ type openReader struct {
 	cursor  client.Cursor
 }
 
-func startOpenStory(t *testing.T, nodes testcluster.Config, waves []string) *openStory {
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-	t.Cleanup(cancel)
+// newOpenStory starts only the bank.
+func newOpenStory(ctx context.Context, t *testing.T, waves ...string) *openStory {
 	s := &openStory{t: t, ctx: ctx, bank: newTeller(t, waves...), readers: map[string][]*openReader{}}
 	server := httptest.NewServer(s.bank)
 	t.Cleanup(server.Close)
 	s.bankURL = server.URL
+	return s
+}
+
+func startOpenStory(t *testing.T, nodes testcluster.Config, waves []string) *openStory {
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	t.Cleanup(cancel)
+	s := newOpenStory(ctx, t, waves...)
 	nodes.Dir, nodes.Partitions, nodes.Extra = t.ArtifactDir(), 4, s.bankURL
 	var err error
 	s.cluster, err = testcluster.Start(ctx, nodes)
@@ -172,6 +162,14 @@ func (s *openStory) restart(end func() error, waves ...string) {
 	for _, wave := range waves {
 		s.awaitHeld(heldRuns(wave))
 	}
+}
+
+func (s *openStory) awaitLevel(level int) {
+	s.t.Helper()
+	eventually(s.t, fmt.Sprint("the cluster has format level ", level), func() bool {
+		d, err := s.api.Cluster(s.ctx)
+		return err == nil && d.FormatLevel == level
+	})
 }
 
 func (s *openStory) raiseLevel() {

@@ -54,12 +54,12 @@ func allowSlowLocals(c *nodes.Config) {
 }
 
 // runOpenWorker is the role of a worker process, which runs until it is killed.
-func runOpenWorker(edition reprise.RegistryOption) {
+func runOpenWorker(options ...reprise.RegistryOption) {
 	c, err := client.Dial(strings.Fields(os.Getenv(workerNodes)))
 	if err != nil {
 		testcluster.Fatal(err)
 	}
-	r := reprise.NewRegistry(edition)
+	r := reprise.NewRegistry(options...)
 	bindOpenRuns(r)
 	go testcluster.Serve(testcluster.Self(), nil, nil)
 	if err := worker.Run(context.Background(), c, r, worker.WithProgram(os.Getenv(workerRelease))); err != nil {
@@ -124,14 +124,14 @@ func runOpenSteps(o *reprise.Orchestration, steps string) (err error) {
 	return nil
 }
 
-// raceOpenStep books a step, and takes it back if the event comes first. It does so as edition 1 requires.
+// raceOpenStep books a step, and takes it back if the event comes first. It does so as the old rules require.
 func raceOpenStep(o *reprise.Orchestration, step string) error {
 	booking := openBook.Start(o, step)
 	first, _, err := reprise.Any(o, booking, openGoOn.Receive(o))
 	if err != nil || first == 0 {
 		return err
 	}
-	reprise.AwaitEnd(o, reprise.DefaultGrace, booking)
+	awaitEnd(o, reprise.DefaultGrace, booking)
 	_, err = openUnbook.Call(o, step)
 	return err
 }

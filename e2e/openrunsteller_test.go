@@ -136,15 +136,6 @@ func (b *teller) releasesOf(run string) []string {
 	return slices.Clone(b.callers[run])
 }
 
-// keepFirstReleases forgets all releases of each run but the one that began it.
-func (b *teller) keepFirstReleases() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for run, releases := range b.callers {
-		b.callers[run] = releases[:1]
-	}
-}
-
 // statement returns the booked steps of some runs, in their order.
 func (b *teller) statement(runs ...string) string {
 	b.mu.Lock()

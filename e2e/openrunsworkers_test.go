@@ -4,10 +4,8 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -18,14 +16,12 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
-// These waves end at the new format level. They differ in their workers.
+// These waves differ in the format level and the workers with which they end.
 const (
-	onOldWorkers = "stay"
-	onNewWorkers = "move"
+	belowLevel   = "below" // on the old workers, at the old level
+	onOldWorkers = "stay"  // at the new level
+	onNewWorkers = "move"  // at the new level
 )
-
-// workerEdition is the environment variable with the edition of a worker of this release.
-const workerEdition = "E2E_EDITION"
 
 // operation is what an operator does to a run.
 type operation func(s *openStory, id string)
@@ -58,7 +54,7 @@ func awaitFailure(s *openStory, id string) { s.ends(id, history.Failed) }
 func rewindRun(undone history.Undone) operation {
 	return func(s *openStory, id string) {
 		awaitFailure(s, id)
-		s.must(s.api.RewindWith(s.ctx, history.InstanceID(id), client.RewindOptions{Undone: undone, Guard: s.guard}))
+		s.must(s.api.RewindWith(s.ctx, history.InstanceID(id), client.RewindOptions{Undone: undone}))
 	}
 }
 
@@ -77,49 +73,46 @@ func reachUndoOfRace(s *openStory, id string) {
 	eventually(s.t, id+" takes its step back", func() bool { return strings.Contains(s.bank.statement(id), "-r") })
 }
 
-func runUpgradedWorker() {
-	edition, err := strconv.Atoi(os.Getenv(workerEdition))
-	if err != nil {
-		testcluster.Fatal(err)
-	}
-	runOpenWorker(reprise.Edition(edition))
-}
-
 // TestOpenRunsOnWorkers upgrades three nodes of the previous release during a canary, while runs are in the middle of
-// sagas, races and rewinds. Half of them end on the old workers. Then a program of this release takes the others over.
+// sagas, races and rewinds. It goes back, and upgrades again. Two waves of runs end on the old workers. Then a program of
+// this release takes the third over.
 func TestOpenRunsOnWorkers(t *testing.T) {
-	dose.FullOnly(t, "builds another release")
+	dose.ProofOnly(t, "builds another release, and starts three nodes and three workers")
 	old := previousProgram(t)
-	for _, edition := range []int{1, 2} {
+	for _, edition := range []int{0, 2} {
 		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
 			t.Parallel() // they mostly wait
-			waves := []string{onOldWorkers, onNewWorkers}
+			waves := []string{belowLevel, onOldWorkers, onNewWorkers}
 			s := startOpenStory(t, testcluster.Config{Nodes: 3, Role: "plain node", Program: old}, waves)
 			s.must(s.api.SetCanary(s.ctx, history.Canary{Release: "v2", Percent: 50}))
-			oldWorkers := []*testcluster.Cluster{s.addWorker("v1", old), s.addWorker("v2", old)}
+			oldWorkers := []*testcluster.Cluster{s.addWorker("v1", old, inOldEdition(edition)), s.addWorker("v2", old, inOldEdition(edition))}
 			for _, wave := range waves {
 				s.openOnWorkers(wave)
 			}
 
-			s.bank.keepFirstReleases() // 0.5 gives a rewound step to any release
-			for _, n := range s.cluster.Nodes {
-				s.must(n.Stop())
-				n.Use("")
-				s.must(n.Start(s.ctx))
-				s.must(s.cluster.Ready(s.ctx))
+			for _, program := range []string{"", old, ""} {
+				for _, n := range s.cluster.Nodes {
+					s.must(n.Stop())
+					n.Use(program)
+					s.must(n.Start(s.ctx))
+					s.must(s.cluster.Ready(s.ctx))
+				}
 			}
+			s.awaitLevel(previousRelease(t).FormatLevel)
+			s.finishOnWorkers(belowLevel)
+			s.judgeCanary(belowLevel)
+
 			s.raiseLevel()
 			s.finishOnWorkers(onOldWorkers)
 			s.judgeCanary(onOldWorkers)
 
-			s.addWorker("v3", "", fmt.Sprint(workerEdition, "=", edition))
+			s.addWorker("v3", "")
 			s.must(s.api.EndCanary(s.ctx))
 			for _, w := range oldWorkers {
 				s.must(w.Died())
 				s.must(w.Nodes[0].Kill())
 			}
 			s.awaitRepeats(onNewWorkers, "v3")
-			s.guard = &history.Guard{}
 			s.finishOnWorkers(onNewWorkers)
 			s.must(s.cluster.Died())
 		})

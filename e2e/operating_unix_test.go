@@ -22,7 +22,7 @@ import (
 // TestOperatingPage runs the commands of docs/operate/drills.md as they stand there: a disk is lost, a node
 // is replaced, removed, and joins again.
 func TestOperatingPage(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	page, err := os.ReadFile("../docs/operate/drills.md")
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/releases"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 // previousRelease returns the newest release with a lower format level than this program's.
@@ -31,19 +33,44 @@ func previousRelease(t *testing.T) releases.Release {
 // todaysCode are the files that the nodes of the previous release get from this one.
 var todaysCode = []string{"lifebank_test.go", "openrunscode_test.go"}
 
+// oldEdition is the environment variable with the edition of a registry of release 0.6.
+const oldEdition = "E2E_OLD_EDITION"
+
+func inOldEdition(n int) string { return fmt.Sprint(oldEdition, "=", n) }
+
+// awaitEnd is the name by which that code calls a function that the previous release has in another package.
+var awaitEnd = oldruns.AwaitEnd
+
 // oldRoles run that code. They take the process over before the TestMain of the previous release runs.
 const oldRoles = `package e2e
 
 import (
+	"os"
+	"strconv"
+
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
+var awaitEnd = reprise.AwaitEnd
+
+func chosenEdition() reprise.RegistryOption {
+	n, err := strconv.Atoi(os.Getenv("` + oldEdition + `"))
+	if err != nil {
+		testcluster.Fatal(err)
+	}
+	return reprise.Edition(n)
+}
+
 func init() {
+	openRuns := func(r *reprise.Registry) {
+		chosenEdition()(r)
+		bindOpenRuns(r)
+	}
 	roles := map[string]func(){
 		lifeRole:       func() { testcluster.RunNode(bindOrdersAndBank) },
-		openRunsRole:   func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
-		openWorkerRole: func() { runOpenWorker(reprise.Recommended()) },
+		openRunsRole:   func() { testcluster.RunNode(openRuns, allowSlowLocals) },
+		openWorkerRole: func() { runOpenWorker(chosenEdition()) },
 	}
 	if roles[testcluster.Self().Role] != nil {
 		testcluster.Main(roles)
@@ -84,7 +111,6 @@ func buildRelease(t *testing.T, r releases.Release) string {
 		check(os.WriteFile(filepath.Join(dir, name), code, 0o644))
 	}
 	check(os.WriteFile(filepath.Join(dir, "oldroles_test.go"), []byte(oldRoles), 0o644))
-	check(releases.FitImports(dir, source))
 	program, err := filepath.Abs("../bin/tests/e2e-" + r.Name)
 	check(err)
 	// With -trimpath, the build cache serves a release in whatever directory it is.

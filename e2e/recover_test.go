@@ -28,7 +28,7 @@ func (d description) level() bool {
 // down and says so. After the recovery of the third node, its data is there, and the two
 // others get new replicas.
 func TestRecover(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	nodes := []*node{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]

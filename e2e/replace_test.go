@@ -2,9 +2,14 @@
 
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/internal/testing/dose"
+)
 
 func TestReplaceRestartsAServer(t *testing.T) {
+	dose.ProofOnly(t, "builds the program")
 	a := newNode(t, "a", "--bootstrap-expect=1", "--partitions=1")
 	b := newNode(t, "b", "--join", a.gossip)
 	a.start(t)

@@ -16,7 +16,7 @@ import (
 
 // A server keeps its samples when a worker of some task hub binds one of their names.
 func TestAServerKeepsItsSamples(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--samples")
 	n.start(t)

@@ -22,7 +22,7 @@ for n in 1 2 3; do node $n; done
 
 // TestScalingPage runs the commands of docs/deploy/scaling.md on the cluster of docs/operate/drills.md.
 func TestScalingPage(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	script := "set -e\n" + partOfPage(t, "operate/drills.md", "```sh\n", "```")
 	paths := strings.NewReplacer("/backups/orders", "backups", "/var/lib/reprise-12", "restored")
 	for line := range strings.Lines(partOfPage(t, "deploy/scaling.md", "## Change the number of partitions", "\n### ")) {

@@ -38,7 +38,7 @@ func slowDisk(c *nodes.Config) {
 // TestSlowDisk makes the disk of the busiest node slow. The node must give its leaderships away (G19),
 // and no order may be lost.
 func TestSlowDisk(t *testing.T) {
-	dose.FullOnly(t, "waits in real time for a slow disk")
+	dose.ProofOnly(t, "waits in real time for a slow disk")
 	c, api, ledger := cluster(t, "slow disk")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

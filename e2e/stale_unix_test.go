@@ -18,7 +18,7 @@ import (
 // outdated results. The cluster must refuse them all. The test checks that there were some,
 // because it would prove nothing otherwise.
 func TestStaleWorkIsRejected(t *testing.T) {
-	dose.FullOnly(t, "pauses a node in real time")
+	dose.ProofOnly(t, "pauses a node in real time")
 	c, api, ledger := cluster(t, "node")
 	load := begin(t.Context(), api, *rateFlag/2, 200*time.Millisecond, "stale")
 	const rounds = 3

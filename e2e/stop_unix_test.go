@@ -15,7 +15,7 @@ import (
 
 // A node may wait long for the activities of its workers. A person at the terminal need not.
 func TestSecondInterruptEndsTheStop(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--worker-activity-grace", "1h")
 	n.start(t)

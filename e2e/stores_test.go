@@ -49,6 +49,7 @@ func startAzurite(t *testing.T) string {
 
 // TestObjectStorage backs a node up to Azure, restores it, and lets it write archives to Azure and S3.
 func TestObjectStorage(t *testing.T) {
+	dose.ProofOnly(t, "builds the program, and starts Azurite")
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -22,7 +22,7 @@ import (
 //
 // It does not run in parallel: on a starved machine leaders lose their leases, which may fail an AtMostOnce activity.
 func TestTeams(t *testing.T) {
-	dose.FullOnly(t, "builds the program, and starts five nodes and HAProxy")
+	dose.ProofOnly(t, "builds the program, and starts five nodes and HAProxy")
 	if _, err := exec.LookPath("haproxy"); err != nil && os.Getenv("CI") == "" {
 		t.Skipf("the test needs haproxy: %v", err)
 	}

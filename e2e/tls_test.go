@@ -100,7 +100,7 @@ func TestSecuredCluster(t *testing.T) {
 
 // TestOpenAddress: a node may listen on all addresses only with both TLS and a gossip key.
 func TestOpenAddress(t *testing.T) {
-	dose.FullOnly(t, "builds the program")
+	dose.ProofOnly(t, "builds the program")
 	t.Parallel()
 	ours, key := certtest.New(t), gossipKey(t)
 	n := newNode(t, "n1")

@@ -22,7 +22,7 @@ import (
 // TestUp: "reprise up" runs three nodes until Ctrl-C. A second start on the same directory
 // continues.
 func TestUp(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "cluster"), freePorts(t)
 	first := fmt.Sprintf("127.0.0.1:%d", port)
@@ -82,7 +82,7 @@ func TestUp(t *testing.T) {
 
 // TestClusterScript: scripts/cluster.sh starts three nodes, and stops them when it is stopped.
 func TestClusterScript(t *testing.T) {
-	dose.FullOnly(t, "builds the program and starts three nodes")
+	dose.ProofOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	const port = 4001
 	if !portsFree(port) {

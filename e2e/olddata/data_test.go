@@ -22,6 +22,15 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
+// The format levels from which archives have more kinds of work.
+const (
+	managementLevel = 3 // suspensions, rewinds, jobs, task hubs and retention
+	workerLevel     = 4 // workers and schedules
+	flowLevel       = 5 // queues, limiters, streams, payloads that are stored once, failed signals, receipts, encrypted archives
+	effectsLevel    = 6 // sagas, message IDs, canaries and kept executions
+	storyLevel      = 7 // runs of [Story], steps to check, dropped events and withdrawals
+)
+
 var batches = []string{Flushed, Logged}
 
 // outputs are those of the orders of a batch, in the end. "old" marks what the old release has done, which
@@ -41,9 +50,9 @@ var outputs = []struct {
 	{1, "parent", "reserve:old (reserve:old approval:new ship:new) ship:new"},
 	{1, "lock", "reserve:old balance:110 ship:new"},
 	{1, "caller", "reserve:old balance:1110 ship:new"},
-	{layout.ManagementLevel, "suspended", "reserve:old approval:old ship:new"},
-	{layout.ManagementLevel, "rewound", "reserve:old charge:old approval:new ship:new"},
-	{layout.WorkerLevel, "worker", "reserve:old pack:new ship:new"},
+	{managementLevel, "suspended", "reserve:old approval:old ship:new"},
+	{managementLevel, "rewound", "reserve:old charge:old approval:new ship:new"},
+	{workerLevel, "worker", "reserve:old pack:new ship:new"},
 	{flowLevel, "holder", "reserve:old approval:new ship:new"},
 	{flowLevel, "next", "reserve:new ship:new"},
 	{flowLevel, "last", "reserve:new ship:new"},
@@ -52,14 +61,14 @@ var outputs = []struct {
 	{flowLevel, "held", "ship:new"},
 	{flowLevel, "tracked", "reserve:old pack:new ship:new"},
 	{flowLevel, "copied", Catalog},
-	{layout.EffectsLevel, "redone", "reserve:old charge:old approval:new"},
-	{layout.EffectsLevel, "undone", "reserve:new charge:new approval:new"}, // the test rewinds it
-	{layout.EffectsLevel, "basket", "3 items, note:old of acme, ship:new for initech"},
-	{layout.EffectsLevel, "cooling", "ship:new"},
-	{layout.EffectsLevel, "panicked", "reserve:old ship:new"},
-	{layout.EffectsLevel, "versioned", "2.0 approval:new"},
-	{layout.EffectsLevel, "newest", "reserve:new ship:new"},
-	{layout.EffectsLevel, "large", "reserve:old approval:new ship:new"},
+	{effectsLevel, "redone", "reserve:old charge:old approval:new"},
+	{effectsLevel, "undone", "reserve:new charge:new approval:new"}, // the test rewinds it
+	{effectsLevel, "basket", "3 items, note:old of acme, ship:new for initech"},
+	{effectsLevel, "cooling", "ship:new"},
+	{effectsLevel, "panicked", "reserve:old ship:new"},
+	{effectsLevel, "versioned", "2.0 approval:new"},
+	{effectsLevel, "newest", "reserve:new ship:new"},
+	{effectsLevel, "large", "reserve:old approval:new ship:new"},
 }
 
 // TestDataOfEveryRelease opens the directories of each release, and finishes their work. Time is simulated
@@ -121,7 +130,7 @@ func (c *oldCluster) checkStores(archive string) {
 	if len(killed) == 0 || len(killed) != len(stopped) {
 		c.t.Fatalf("the nodes have the replicas %+v and %+v", killed, stopped)
 	}
-	if c.level >= layout.EffectsLevel {
+	if c.level >= effectsLevel {
 		c.checkEntryFiles(disk)
 	}
 	for i, r := range killed {
@@ -131,12 +140,12 @@ func (c *oldCluster) checkStores(archive string) {
 	}
 }
 
-// checkUnchanged compares what the nodes find with what the old release has said.
+// checkUnchanged compares what the nodes find with what the old release has said. The level has risen by itself.
 func (c *oldCluster) checkUnchanged() {
 	ctx := c.ctx()
 	d, err := c.Cluster(ctx)
-	if err != nil || d.ID != c.facts.Cluster || d.FormatLevel != c.level {
-		c.t.Fatalf("cluster %s has level %d, %v; want %s and %d", d.ID, d.FormatLevel, err, c.facts.Cluster, c.level)
+	if err != nil || d.ID != c.facts.Cluster || d.FormatLevel < max(c.level, layout.OldestLevel) {
+		c.t.Fatalf("cluster %s has level %d, %v; want %s and at least %d", d.ID, d.FormatLevel, err, c.facts.Cluster, max(c.level, layout.OldestLevel))
 	}
 	for id, want := range c.facts.Instances {
 		if got, err := Describe(ctx, c.Client, id); err != nil || !reflect.DeepEqual(got, want) {
@@ -149,13 +158,13 @@ func (c *oldCluster) checkUnchanged() {
 		if c.level >= flowLevel {
 			c.checkFlow(batch)
 		}
-		if c.level >= layout.EffectsLevel {
+		if c.level >= effectsLevel {
 			c.checkEffects(batch)
 		}
-		if c.level >= history.EditionLevel {
+		if c.level >= storyLevel {
 			c.checkEditions(batch)
 		}
-		if c.level < layout.ManagementLevel {
+		if c.level < managementLevel {
 			continue
 		}
 		if in, err := c.Status(ctx, id(batch, "suspended")); err != nil || in.Status != history.Suspended || in.SuspendReason != "stocktaking" {
@@ -205,12 +214,12 @@ func (c *oldCluster) checkLists() {
 
 func (c *oldCluster) finishActivities() {
 	close(c.shop.Packed)
-	if c.level >= layout.WorkerLevel {
+	if c.level >= workerLevel {
 		defer c.runWorker()()
 	}
 	for _, batch := range batches {
 		c.output(id(batch, "activity"))
-		if c.level >= layout.WorkerLevel {
+		if c.level >= workerLevel {
 			c.output(id(batch, "worker"))
 		}
 	}
@@ -221,7 +230,7 @@ func (c *oldCluster) finishBatch(batch string) {
 	ctx := c.ctx()
 	check(c.t, c.Rewind(ctx, id(batch, "failed"), "the card works again"))
 	waiting := []string{"failed", "event", "continued", "parent-child", "lock"}
-	if c.level >= layout.ManagementLevel {
+	if c.level >= managementLevel {
 		waiting = append(waiting, "rewound")
 		check(c.t, c.Resume(ctx, id(batch, "suspended"), ""))
 	}
@@ -229,11 +238,11 @@ func (c *oldCluster) finishBatch(batch string) {
 		waiting = append(waiting, "holder", "copied")
 		c.finishFlow(batch)
 	}
-	if c.level >= layout.EffectsLevel {
+	if c.level >= effectsLevel {
 		waiting = append(waiting, "redone", "undone", "basket", "versioned", "large")
 		c.finishEffects(batch)
 	}
-	if c.level >= history.EditionLevel {
+	if c.level >= storyLevel {
 		c.finishEditions(batch)
 	}
 	for _, name := range waiting {
@@ -263,7 +272,7 @@ func (c *oldCluster) checkResults() {
 				c.t.Errorf("%s returned %q; want %q", id(batch, want.name), got, want.output)
 			}
 		}
-		if c.level >= history.EditionLevel {
+		if c.level >= storyLevel {
 			c.checkStories(batch)
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")
@@ -284,7 +293,7 @@ func (c *oldCluster) checkTerminated(id history.InstanceID, reason string) {
 
 // checkJobs looks at a job that had ended, and at one that was open.
 func (c *oldCluster) checkJobs() {
-	if c.level < layout.ManagementLevel {
+	if c.level < managementLevel {
 		return
 	}
 	for _, batch := range batches {
@@ -302,7 +311,7 @@ func (c *oldCluster) checkJobs() {
 
 // checkSchedules expects the end of the run that was open, and a run for a time that was missed.
 func (c *oldCluster) checkSchedules() {
-	if c.level < layout.ScheduleLevel {
+	if c.level < workerLevel {
 		return
 	}
 	for _, batch := range batches {
@@ -327,10 +336,10 @@ func (c *oldCluster) checkRetention() {
 	time.Sleep(2 * time.Minute) // leaders purge only after their clock was steady for a minute
 	for _, batch := range batches {
 		_, err := c.Status(c.ctx(), id(batch, "completed"))
-		if purged := errors.Is(err, client.ErrNotFound); purged != (c.level >= layout.ManagementLevel) || !purged && err != nil {
+		if purged := errors.Is(err, client.ErrNotFound); purged != (c.level >= managementLevel) || !purged && err != nil {
 			c.t.Errorf("read %s after eight days: %v", id(batch, "completed"), err)
 		}
-		if c.level >= history.EditionLevel {
+		if c.level >= storyLevel {
 			c.checkKeptRuns(batch)
 		}
 		c.checkTerminated(id(batch, "terminated"), "not needed")

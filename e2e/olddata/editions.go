@@ -1,5 +1,3 @@
-//go:build !level1 && !level2 && !level3 && !level4 && !level5 && !level6
-
 package olddata
 
 import (
@@ -13,10 +11,11 @@ import (
 	"github.com/reprise-run/reprise"
 )
 
-// The contracts that need format level 7.
+// The contracts that archives have from release 0.6 on.
 var (
-	// Story has edition 2. It does what its input names, waits for [Approval], and returns what its code has seen.
-	Story = reprise.NewOrchestrator[string, string]("story").Edition(2)
+	// Story does what its input names, waits for [Approval], and returns what its code has seen. In the archive of 0.6,
+	// all other orchestrators have runs under the old rules.
+	Story = reprise.NewOrchestrator[string, string]("story")
 	// Cue lets a [Story] go on.
 	Cue = reprise.NewEvent[string]("cue")
 

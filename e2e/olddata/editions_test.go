@@ -46,9 +46,6 @@ func (c *oldCluster) checkEditions(batch string) {
 		c.t.Errorf("the dropped events are %+v, %v; want the note", dropped, err)
 	}
 	hub := c.InTaskHub(history.TaskHub(batch + "-edition"))
-	if d, err := hub.TaskHub(ctx); err != nil || d.Settings.Edition != 2 {
-		c.t.Errorf("the task hub is %+v, %v; want edition 2", d, err)
-	}
 	if d, err := hub.Releases(ctx); err != nil || len(d.All) != 2 || !d.All[0].Withdrawn || !d.All[1].Withdrawn {
 		c.t.Errorf("the releases are %+v, %v; want two that are withdrawn", d, err)
 	}

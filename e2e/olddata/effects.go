@@ -1,5 +1,3 @@
-//go:build !level1 && !level2 && !level3 && !level4 && !level5
-
 package olddata
 
 import (
@@ -14,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// The contracts that need format level 6.
+// The contracts that archives have from release 0.5 on.
 var (
 	Newest = reprise.NewQueue("newest", reprise.PerKey(1), reprise.CancelWithoutPlace())
 	Note   = reprise.NewEvent[string]("note")
@@ -50,7 +48,7 @@ const Tenant = "tenant"
 var RevokedKey = "sha256:" + strings.Repeat("5", 64)
 
 // KeptSettings are those of the task hub that keeps executions.
-var KeptSettings = history.HubSettings{Retain: history.Retention{Entities: 90 * 24 * Delay}, ParkNondeterministic: true, KeepExecutions: 2}
+var KeptSettings = history.HubSettings{Retain: history.Retention{Entities: 90 * 24 * Delay}, KeepExecutions: 2}
 
 // LargeText returns a text that makes its log entry go to a file.
 func LargeText(batch string) string { return batch + strings.Repeat("y", 100<<10) }
@@ -59,7 +57,6 @@ func LargeText(batch string) string { return batch + strings.Repeat("y", 100<<10
 var LocalKeys sync.Map
 
 func (s *Shop) bindEffects(r *reprise.Registry) {
-	reprise.ParkOnPanic()(r)
 	reprise.InheritTags(Tenant)(r)
 	reprise.Bind(r, Keyed, func(o *reprise.Orchestration, _ string) (string, error) { return keyOf.Call(o, "pack") })
 	reprise.Bind(r, keyOf, func(ctx context.Context, name string) (string, error) {

@@ -1,5 +1,3 @@
-//go:build !level1 && !level2 && !level3 && !level4
-
 package olddata
 
 import (
@@ -12,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 )
 
-// The contracts that need format level 5.
+// The contracts that archives have from release 0.4 on.
 var (
 	Counter  = reprise.NewQueue("counter", reprise.PerKey(1))
 	Carrier  = reprise.NewLimiter("carrier", reprise.AtMost(1, Delay))

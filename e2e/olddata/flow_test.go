@@ -10,11 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// flowLevel is the first format level with queues, limiters, streams, payloads that are stored once, failed signals,
-// receipts and encrypted archives.
-const flowLevel = 5
-
-// checkFlow looks at these before anything has gone on.
+// checkFlow looks at what came with format level 5, before anything has gone on.
 func (c *oldCluster) checkFlow(batch string) {
 	c.checkQueue(batch, id(batch, "holder"), id(batch, "next"), id(batch, "last"))
 	if key := c.limiterKey(batch); key.Calls != 1 || key.Hold != nil {

@@ -17,13 +17,12 @@ import (
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
-// TestOtherPartitionsForEveryRelease backs up the data of each release at its own format level, restores it into
-// other partitions, and finishes the work there. One client lives through the change.
+// TestOtherPartitionsForEveryRelease backs up the data of each release before the upgrade is finished,
+// restores it into other partitions, and finishes the work there. One client lives through the change.
 func TestOtherPartitionsForEveryRelease(t *testing.T) {
 	dose.FullOnly(t, "it runs three clusters for each release")
 	all, err := releases.List()
@@ -38,9 +37,6 @@ func TestOtherPartitionsForEveryRelease(t *testing.T) {
 				c := &oldCluster{&testCluster{t: t, disk: disk, shop: &Shop{Name: "new", Packed: make(chan struct{})}}, facts, r.FormatLevel}
 				defer c.stop()
 				c.startAt(facts.Killed.Add(Delay / 4))
-				if c.level < layout.BackupLevel {
-					c.upgrade()
-				}
 				var down sync.Mutex // is held while the nodes change
 				lasting, err := client.Dial([]string{apiAddr(0)}, client.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 					if !down.TryLock() {
@@ -70,10 +66,8 @@ func TestOtherPartitionsForEveryRelease(t *testing.T) {
 				if err != nil || len(d.Partitions)-1 != to.Partitions || old.Partitions == to.Partitions {
 					t.Fatalf("%d partitions have become %d, want %d: %v", old.Partitions, len(d.Partitions)-1, to.Partitions, err)
 				}
-				if c.level >= layout.BackupLevel {
-					c.facts.Cluster = d.ID
-					c.checkUnchanged()
-				}
+				c.facts.Cluster = d.ID
+				c.checkUnchanged()
 				c.upgrade()
 				c.checkLists()
 				c.finishActivities()

@@ -117,7 +117,7 @@ func ask(ctx context.Context, llm model.Client, conversation []model.Message) (m
 }
 
 func register(llm model.Client, s *shop) *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Edition(2))
+	r := reprise.NewRegistry()
 	reprise.Bind(r, Agent, agent)
 	reprise.Bind(r, Ask, func(ctx context.Context, c []model.Message) (model.Message, error) { return ask(ctx, llm, c) })
 	reprise.Bind(r, FindOrder, s.findOrder)

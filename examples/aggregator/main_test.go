@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader of a city dies while many sensors send readings. Each valid reading counts
 // once, and each report is published once.
 func TestEveryReadingCountsOnceAlthoughANodeDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var world outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &world))
 	ctx := exampletest.Context(t)

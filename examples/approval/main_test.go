@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader dies after the first letter. Another node waits for the answer and asks the
 // second approver. Each approver gets only one letter.
 func TestEscalatesAlthoughTheLeaderDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var post outside.Service
 	world := exampletest.Serve(t, &post)
 	c := exampletest.Start(t, world)
@@ -50,7 +50,7 @@ func TestEscalatesAlthoughTheLeaderDies(t *testing.T) {
 
 // An answer in time ends the wait, although the leader has died.
 func TestAnswerInTime(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var post outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &post))
 	ctx := exampletest.Context(t)

@@ -58,7 +58,7 @@ func bind(release string) func(*reprise.Registry, outside.World) {
 
 // check prints whether a release fits the open orders.
 func check(ctx context.Context, c *client.Client, release string) error {
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, Place, releases[release])
 	report, err := preflight.Run(ctx, c, registry)
 	if err == nil || errors.Is(err, preflight.ErrMismatch) {

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind(os.Getenv(release))) }
 
 // The numbers are the steps of the recipe in docs/develop/versioning.md.
 func TestWeShippedABadRelease(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	t.Setenv(release, "1")
 	var world outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &world))

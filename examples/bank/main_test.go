@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader of an account dies during many concurrent transfers. Every audit finds the
 // same sum, and so does the test at the end.
 func TestTheSumStaysAlthoughANodeDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	c := exampletest.Start(t, nil)
 	ctx := exampletest.Context(t)
 	names := []string{"ann", "bob", "cid", "dan"}

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // is a new attempt with a new token, and the old token is refused. When the wait is
 // recorded, the death of a node causes no further attempt.
 func TestTheNewestTokenCounts(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	lab := newLab()
 	server := exampletest.Serve(t, lab)
 	c := exampletest.Start(t, nil)

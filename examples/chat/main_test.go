@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 
 // Nodes and workers die in turns while the rooms are busy. Each message is posted once, in the order of its room.
 func TestEachMessageIsHandledOnceThroughKills(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and two workers")
+	dose.ProofOnly(t, "starts three nodes and two workers")
 	posted := map[string]chan Line{}
 	for i := range rooms {
 		posted[fmt.Sprint(i)] = make(chan Line, 2*messagesPerRoom)

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader of a child dies during a step. The parent still gets the result. No step is
 // done twice or in the wrong order.
 func TestParentHearsOfItsChildren(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var world outside.Service
 	server := exampletest.Serve(t, &world)
 	c := exampletest.Start(t, server)

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 
 // The leader of an inbox dies while several senders fill it. Each item is in exactly one mail.
 func TestEachItemIsInOneRunAlthoughANodeDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var world outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &world))
 	ctx := exampletest.Context(t)
@@ -69,7 +69,6 @@ func TestEachItemIsInOneRunAlthoughANodeDies(t *testing.T) {
 
 // Time is simulated here. A mail takes ten seconds.
 func TestWhenABatchGoes(t *testing.T) {
-	dose.FullOnly(t, "runs with the other tests of the example")
 	for name, c := range map[string]struct {
 		items   string // one letter each
 		pause   time.Duration
@@ -84,7 +83,7 @@ func TestWhenABatchGoes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var began time.Time
 				var got []string
-				r := reprise.NewRegistry(reprise.Edition(2))
+				r := reprise.NewRegistry()
 				bindInbox(r, func(_ context.Context, d Digest) error {
 					got = append(got, fmt.Sprintf("%s at %v", strings.Join(d.Items, ""), time.Since(began).Round(100*time.Millisecond)))
 					time.Sleep(10 * time.Second) // simulated work

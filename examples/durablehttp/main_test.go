@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader dies after the renderer has begun, and before that is recorded. The film is
 // rendered once, and the orchestration gets the result.
 func TestRenderedOnce(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	films := newRenderer()
 	service := exampletest.Serve(t, films)
 	c := exampletest.Start(t, nil)

@@ -38,7 +38,7 @@ func TestLostAnswerIsRefunded(t *testing.T) {
 		bank := &lossy{}
 		http.DefaultClient.Transport = bank
 		defer func() { http.DefaultClient.Transport = nil }()
-		registry := reprise.NewRegistry(reprise.Edition(2))
+		registry := reprise.NewRegistry()
 		bind(registry, shop{payments{"http://bank"}})
 		c := reprisetest.Start(t, registry).Client()
 		_, err := client.Execute(t.Context(), c, Fulfil, Order{ID: "o1", Item: "lamp", Cents: 4200})

@@ -66,7 +66,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	bind(registry, shop{payments{s.payments}})
 	if s.preflight != "" {
 		return preflight.Command(ctx, os.Stdout, s.preflight, registry)

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 // TestThreeCopies sends orders to three copies and kills one of them. Every accepted order
 // must finish, and must be paid once.
 func TestThreeCopies(t *testing.T) {
-	dose.FullOnly(t, "starts three processes")
+	dose.ProofOnly(t, "starts three processes")
 	var cards outside.Service
 	world := exampletest.Serve(t, &cards)
 	copies := threeCopies(t, world.URL())

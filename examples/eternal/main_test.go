@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // A node dies in the middle of a round. No round is missing or done twice. After many
 // rounds, the history is as short as after one.
 func TestRoundsGoOnAlthoughANodeDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var sweeps outside.Service
 	world := exampletest.Serve(t, &sweeps)
 	c := exampletest.Start(t, world)

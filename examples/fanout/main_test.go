@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader dies when all results except one are recorded. Those files are not counted
 // again, and the totals are correct.
 func TestRecordedCountsStay(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	const dir = "../.." // the authoring package's sources
 	const flaky, slow = "/registry.go", "/codec.go"
 	site, once := http.FileServer(http.Dir(dir)), sync.Once{}

@@ -36,7 +36,7 @@ func charge(ctx context.Context, item string) (string, error) {
 
 func main() {
 	ctx := context.Background()
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, Fulfil, fulfil)
 	reprise.Bind(registry, Charge, charge)
 	node, err := embedded.Start(ctx, cluster.Config{Name: "n1", DataDir: "data"}, registry)

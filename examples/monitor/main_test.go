@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 
 // The leader dies during a poll. The polls continue, and so do the growing pauses.
 func TestPollsOnAlthoughTheLeaderDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	world := exampletest.Serve(t, &jobs{enough: 6})
 	c := exampletest.Start(t, world)
 	ctx := exampletest.Context(t)

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The node with the cart in its memory dies. Another node rebuilds the variables from the
 // history, and answers the query.
 func TestCartOutlivesItsNode(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	c := exampletest.Start(t, nil)
 	ctx := exampletest.Context(t)
 	h, err := client.Run(ctx, c.Client, Shop, reprise.None{}, client.WithID("cart"))

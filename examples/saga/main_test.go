@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // A node dies after it has paid the money back, and before that is recorded. All steps are
 // still undone, newest first and only once.
 func TestUndoneOnceAlthoughANodeDies(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var companies outside.Service
 	world := exampletest.Serve(t, &companies)
 	c := exampletest.Start(t, world)

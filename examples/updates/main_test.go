@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // winner, and before that is recorded. The seller still gets the reply, and the winner is
 // charged once.
 func TestEveryBidCountsOnceAlthoughNodesDie(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	var bank outside.Service
 	world := exampletest.Serve(t, &bank)
 	c := exampletest.Start(t, world)

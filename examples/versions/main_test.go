@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // version 2.0 run as soon as one node has the second release. Only a new order of version
 // 1.0 does the step of the patch.
 func TestNewReleaseWhileOrdersRun(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes")
+	dose.ProofOnly(t, "starts three nodes")
 	t.Setenv(release, "1")
 	var world outside.Service
 	server := exampletest.Serve(t, &world)

@@ -62,7 +62,7 @@ func charge(ctx context.Context, order Order) (Receipt, error) {
 }
 
 func register() *reprise.Registry {
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	reprise.Bind(registry, Place, place)
 	reprise.Bind(registry, Charge, charge)
 	return registry

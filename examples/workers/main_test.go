@@ -43,7 +43,7 @@ func compareWithTutorial(t *testing.T, file, from, to string) {
 }
 
 func TestProcesses(t *testing.T) {
-	dose.FullOnly(t, "builds two programs, and starts processes")
+	dose.ProofOnly(t, "builds two programs, and starts processes")
 	compareWithTutorial(t, "main.go", "type Order struct", "// until ctx ends")
 	compareWithTutorial(t, "order_test.go", "func TestOrderWithoutApproval", "\n}\n")
 	releases.Program(t, "cmd/reprise")

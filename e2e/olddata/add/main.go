@@ -76,11 +76,8 @@ func build(ctx context.Context, r releases.Release, source, checkout, program st
 	if err := os.CopyFS(target, os.DirFS(source)); err != nil {
 		return err
 	}
-	if err := releases.FitImports(target, checkout); err != nil {
-		return err
-	}
 	// With these settings, the build shares its cache with the tests that build a release.
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", fmt.Sprint("-tags=level", r.FormatLevel), "-o", program, "./e2e/olddata/fill")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", program, "./e2e/olddata/fill")
 	cmd.Dir, cmd.Stderr, cmd.Env = checkout, os.Stderr, append(os.Environ(), "CGO_ENABLED=0")
 	return cmd.Run()
 }

@@ -1,5 +1,3 @@
-//go:build !level1 && !level2 && !level3 && !level4 && !level5 && !level6
-
 package main
 
 import (
@@ -33,7 +31,7 @@ func (f *filler) addEditions(batch string) {
 	}))
 
 	hub := history.TaskHub(batch + "-edition")
-	must(f.client.SetTaskHub(f.ctx, hub, &history.HubSettings{Edition: 2}))
+	must(f.client.SetTaskHub(f.ctx, hub, &history.HubSettings{}))
 	must(f.client.InTaskHub(hub).WithdrawRelease(f.ctx, "bad"))
 	must(f.client.InTaskHub(hub).MoveRuns(f.ctx, "moved"))
 }
@@ -94,7 +92,7 @@ func (f *filler) addGuardedRewind(batch string) {
 func (f *filler) addLastResult(batch string) {
 	name := batch + "-result"
 	must(f.client.Schedules().Create(f.ctx, schedule.Spec{
-		Name: name, Every: schedule.Duration(olddata.Delay), From: time.Now().Add(1000 * olddata.Delay), KeepLastResult: true,
+		Name: name, Every: schedule.Duration(olddata.Delay), From: time.Now().Add(1000 * olddata.Delay),
 		Target: get(client.ScheduledStart(f.client, olddata.Order, olddata.Input{Kind: olddata.Plain})),
 	}))
 	f.reaches(get(f.client.Schedules().Trigger(f.ctx, name)), history.Completed)

@@ -1,5 +1,3 @@
-//go:build !level1 && !level2
-
 package main
 
 import (

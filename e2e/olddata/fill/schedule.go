@@ -1,5 +1,3 @@
-//go:build !level1 && !level2 && !level3
-
 package main
 
 import (

@@ -25,7 +25,6 @@ func Main(m *testing.M, bind func(*reprise.Registry, outside.World)) {
 		"node": func() {
 			spec := testcluster.Self()
 			testcluster.RunNode(func(r *reprise.Registry) {
-				reprise.Edition(2)(r)
 				bind(r, outside.World{URL: spec.Extra, Node: spec.Name})
 			})
 		},

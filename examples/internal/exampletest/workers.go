@@ -29,7 +29,7 @@ func StartWithWorkers(t *testing.T, world *Server, n int) (*Cluster, []*testclus
 }
 
 func runWorker(bind func(*reprise.Registry, outside.World)) {
-	spec, r := testcluster.Self(), reprise.NewRegistry(reprise.Edition(2))
+	spec, r := testcluster.Self(), reprise.NewRegistry()
 	world, nodes, _ := strings.Cut(spec.Extra, " ")
 	name := "worker-" + spec.Name
 	bind(r, outside.World{URL: world, Node: name})

@@ -41,7 +41,7 @@ func run(ctx context.Context, bind func(*reprise.Registry, outside.World), use f
 	world := Serve(&outside.Service{Happened: func(effect string) { fmt.Println("outside:", effect) }})
 
 	// The node, on free ports.
-	registry := reprise.NewRegistry(reprise.Edition(2))
+	registry := reprise.NewRegistry()
 	bind(registry, outside.World{URL: world, Node: "n1"})
 	node, err := embedded.Start(ctx, cluster.Config{
 		Name: "n1", DataDir: dir, APIAddr: "127.0.0.1:0",

@@ -1,7 +1,0 @@
-//go:build level1 || level2 || level3 || level4 || level5
-
-package olddata
-
-import "github.com/reprise-run/reprise"
-
-func (s *Shop) bindEffects(*reprise.Registry) {}
