@@ -23,7 +23,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/roster"
 	"github.com/reprise-run/reprise/internal/rowpage"
@@ -43,7 +42,6 @@ var (
 type shop struct {
 	*client.Client
 	t       *testing.T
-	level   int
 	network *peer.Memory
 	roster  *roster.Roster
 	disks   map[string]*vfs.MemFS
@@ -52,8 +50,8 @@ type shop struct {
 	atCut   map[string]string // all rows of the last cut
 }
 
-func openShop(t *testing.T, level int, disks map[string]*vfs.MemFS) *shop {
-	s := &shop{t: t, level: level, network: peer.NewMemory(1), roster: roster.New(), disks: disks, crash: map[string]func(){}}
+func openShop(t *testing.T, disks map[string]*vfs.MemFS) *shop {
+	s := &shop{t: t, network: peer.NewMemory(1), roster: roster.New(), disks: disks, crash: map[string]func(){}}
 	nodes := map[string]*cluster.Node{}
 	for name := range disks {
 		nodes[name] = s.start(name)
@@ -106,7 +104,7 @@ func (s *shop) start(name string) *cluster.Node {
 	})
 	members := s.roster.Process()
 	n, err := cluster.Start(s.t.Context(), cluster.Config{
-		Name: name, DataDir: "/data", APIAddr: name + ":1", Partitions: 3, BootstrapExpect: len(s.disks), FormatLevel: s.level, Logger: noLog,
+		Name: name, DataDir: "/data", APIAddr: name + ":1", Partitions: 3, BootstrapExpect: len(s.disks), Logger: noLog,
 		FS: s.disks[name], Network: s.network.Node(peer.NodeID(name)), Members: members,
 		OnFatal:  func(err error) { s.t.Error(err) },
 		TuneRaft: func(c *raftlog.Config) { c.MemTableBytes, c.CompactAtOnce = 1<<20, true },
@@ -184,7 +182,7 @@ func (s *shop) backUp(to Store) Report {
 func TestOnePercentMore(t *testing.T) {
 	for _, c := range []struct{ orders, bytes int }{{1000, 10}, {200, 10_000}} {
 		synctest.Test(t, func(t *testing.T) {
-			s, store := openShop(t, 0, threeDisks()), &memory{}
+			s, store := openShop(t, threeDisks()), &memory{}
 			s.sell(c.orders, orderPlan{5, c.bytes})
 			full := s.backUp(store)
 			s.sell(c.orders/100, orderPlan{5, c.bytes})
@@ -200,7 +198,7 @@ func TestOnePercentMore(t *testing.T) {
 // Increments go on through purges, power cuts and new leaders, and restore into another number of partitions.
 func TestIncrementsOfACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, store := openShop(t, 0, threeDisks()), &memory{}
+		s, store := openShop(t, threeDisks()), &memory{}
 		s.sell(1, orderPlan{70, 10}) // its purge deletes a range
 		s.sell(500, orderPlan{2, 100})
 		s.backUp(store)
@@ -223,7 +221,7 @@ func TestIncrementsOfACluster(t *testing.T) {
 		disk := vfs.NewCrashableMem()
 		_, _, err := Restore(t.Context(), store, "", cluster.RestoreConfig{Name: "a", DataDir: "/data", FS: disk, Logger: noLog, Partitions: 2}, nil)
 		s.must(err)
-		heir := openShop(t, 0, map[string]*vfs.MemFS{"a": disk})
+		heir := openShop(t, map[string]*vfs.MemFS{"a": disk})
 		for i := range s.orders {
 			if _, err := heir.Status(t.Context(), orderID(i)); (err != nil) != (i < rounds) {
 				t.Errorf("order %d after the restore: %v", i, err)
@@ -235,22 +233,10 @@ func TestIncrementsOfACluster(t *testing.T) {
 	})
 }
 
-// As long as a cluster can go back to release 0.4, that release can restore its backups.
-func TestNoIncrementsBelowTheirLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, store := openShop(t, layout.EffectsLevel-1, threeDisks()), &memory{}
-		s.sell(10, orderPlan{1, 1})
-		s.backUp(store)
-		if r := s.backUp(store); r.Increments != 0 {
-			t.Errorf("%+v", r)
-		}
-	})
-}
-
 // Two stores have chains of their own. Those end with a compaction, which is how personal data is erased.
 func TestTwoStoresAndACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, stores := openShop(t, 0, threeDisks()), []*memory{{}, {}}
+		s, stores := openShop(t, threeDisks()), []*memory{{}, {}}
 		s.sell(200, orderPlan{1, 100})
 		expect := func(increments int) {
 			t.Helper()

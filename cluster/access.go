@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 )
 
@@ -34,7 +33,6 @@ func (n *Node) openAccess() (err error) {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	n.access.EncryptSessionsWith(n.secrets.PresentGossipKeys)
-	n.access.KeepCookiesStrict(func() bool { return n.layouts.FormatLevel() < history.EditionLevel })
 	if n.cfg.AccessFile == "" && !isLocal(n.cfg.APIAddr) && n.cfg.Network == nil {
 		n.log.Warn("every client may do everything, because there is no access file", "api", n.cfg.APIAddr, "certificate needed", !n.cfg.Insecure)
 	}
@@ -92,7 +90,7 @@ func (n *Node) checkRevoked(cert *x509.Certificate) error { return n.revocations
 func (n *Node) followRevocations() {
 	n.revoking.Lock()
 	defer n.revoking.Unlock()
-	old, next := n.revocations(), n.layouts.Current().Revoked
+	old, next := n.revocations(), n.layouts.Newest().Revoked
 	if maps.Equal(old.Keys, next.Keys) && maps.Equal(old.Nodes, next.Nodes) {
 		return
 	}

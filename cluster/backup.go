@@ -54,7 +54,7 @@ type CutPartition struct {
 	Slots []SlotRange
 	Node  string
 	Epoch uint64 // of the leader that took part in the cut
-	// Position names the state, for [BackupRead].Since of a later backup. It is empty below format level 6.
+	// Position names the state, for [BackupRead].Since of a later backup.
 	Position []byte
 }
 
@@ -76,19 +76,16 @@ type BackupRead struct {
 	Node      string
 	After     []byte
 	Known     []byte // SHA-256 of the page that the caller has
-	// Since asks only for the changes since an earlier [CutPartition].Position. A node that does not know them ignores it.
+	// Since asks only for the changes since an earlier [CutPartition].Position.
 	Since []byte `msgpack:",omitempty"`
 }
 
 // BeginBackup makes all partitions take part in a new cut. The state has everything that was
-// acknowledged before the call. Errors: [ErrNeedsUpgrade], ErrUnavailable.
+// acknowledged before the call. Errors: ErrUnavailable.
 func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 	l := n.layouts.Current()
 	if l == nil {
 		return Cut{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
-	}
-	if err := n.layouts.NeedsLevel(layout.BackupLevel, "a backup"); err != nil {
-		return Cut{}, err
 	}
 	l = n.newestSettings(ctx)
 	for range cutTries {
@@ -112,12 +109,10 @@ func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 // describeCut returns a cut that all partitions hold. l is from before the cut.
 func (n *Node) describeCut(ctx context.Context, l *layout.Layout, number uint64, parts []CutPartition) (Cut, error) {
 	settings := backups.CutSettings{Settings: l.Settings, Frozen: l.Freeze.Stage == freeze.Frozen}
-	if l.FormatLevel >= layout.EffectsLevel {
-		var err error
-		if settings.EntityReleases, err = n.goIndex.Releases.Encode(); err != nil {
-			n.EndBackup(ctx, number)
-			return Cut{}, fmt.Errorf("encode the releases of entities: %w", err)
-		}
+	var err error
+	if settings.EntityReleases, err = n.goIndex.Releases.Encode(); err != nil {
+		n.EndBackup(ctx, number)
+		return Cut{}, fmt.Errorf("encode the releases of entities: %w", err)
 	}
 	if settings.Frozen { // if all partitions still have this freeze, none was thawed before its cut
 		if doubts := n.control.SpreadFreeze(ctx, l); len(doubts) > 0 {
@@ -193,8 +188,7 @@ func (n *Node) cutOne(ctx context.Context, req cutRequest) (answer cutAnswer, er
 }
 
 func (n *Node) cutHere(ctx context.Context, l *leader.Leader, req cutRequest) (cutAnswer, error) {
-	increments := n.layouts.AtLevel(layout.EffectsLevel)
-	if increments && req.Number == 0 { // later, a message from another partition can bring the cut first
+	if req.Number == 0 { // later, a message from another partition can bring the cut first
 		n.host.AnnounceBackup(raftlog.GroupID(req.Partition))
 	}
 	newest, err := l.TakeCut(ctx, req.Number)
@@ -203,7 +197,7 @@ func (n *Node) cutHere(ctx context.Context, l *leader.Leader, req cutRequest) (c
 	}
 	answer := cutAnswer{Newest: newest, Node: string(n.self)}
 	s, err := n.held.Get(req.Partition, req.Number)
-	if err == nil && increments {
+	if err == nil {
 		answer.Position, err = s.Position()
 	}
 	switch {
@@ -309,7 +303,7 @@ func (n *Node) handleEndBackup(_ context.Context, _ peer.NodeID, body []byte) ([
 }
 
 // RecordBackup records that a backup has just been completed in its store; see [Description].LastBackup. cluster
-// is [Cut].Cluster. While a node of release 0.3 leads the system group, it does nothing.
+// is [Cut].Cluster.
 // Errors: [leader.ErrInvalid], ErrUnavailable.
 func (n *Node) RecordBackup(ctx context.Context, cluster string) error {
 	if l := n.layouts.Current(); l != nil && cluster != l.Cluster {
@@ -319,10 +313,6 @@ func (n *Node) RecordBackup(ctx context.Context, cluster string) error {
 }
 
 func (n *Node) recordBackupAt(ctx context.Context, to peer.NodeID, cluster string) error {
-	// The level is 0 if gossip has not told it yet.
-	if level := n.members.FormatLevel(to); level != 0 && level < layout.RolloutLevel {
-		return nil
-	}
 	if err := n.control.AskToRecordBackup(ctx, to, cluster); err != nil {
 		return fmt.Errorf("%w: record a backup by way of %s: %w", ErrUnavailable, to, err)
 	}

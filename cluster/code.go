@@ -249,12 +249,11 @@ func (n *Node) programs(name string) (all []string) {
 func (n *Node) newCalls() *calls.Router {
 	return calls.New(calls.Config{
 		Hosts: n.hostsOfCalls, Withdrawn: n.isWithdrawn, KeepsRuns: n.keepsRuns, BoundAs: n.boundAs, Dev: n.cfg.Dev, Self: string(n.self), Log: n.log, Ctx: n.ctx,
-		Load:    func() ([]byte, error) { return lastwords.Load(n.cfg.FS, n.cfg.FS.PathJoin(n.cfg.DataDir, calls.File)) },
-		Store:   func(b []byte) error { return n.data.ReplaceFile(calls.File, b) },
-		Enabled: func() bool { return n.layouts.AtLevel(history.EffectsLevel) },
-		InSDK:   func(work history.Work) bool { return n.directory.WantedBySDK(work) },
-		Canary:  func(hub history.TaskHub) history.Canary { return n.layouts.Hub(hub).Canary },
-		Forgot:  n.bindingsChanged,
+		Load:   func() ([]byte, error) { return lastwords.Load(n.cfg.FS, n.cfg.FS.PathJoin(n.cfg.DataDir, calls.File)) },
+		Store:  func(b []byte) error { return n.data.ReplaceFile(calls.File, b) },
+		InSDK:  func(work history.Work) bool { return n.directory.WantedBySDK(work) },
+		Canary: func(hub history.TaskHub) history.Canary { return n.layouts.Hub(hub).Canary },
+		Forgot: n.bindingsChanged,
 		Wake: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.CapacityFreed()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -25,12 +24,8 @@ type Compacted struct{ Before, After uint64 }
 // compactRequest asks a node to compact. Through says which entry of each log it must have applied first.
 type compactRequest struct{ Through map[raftlog.GroupID]uint64 }
 
-// CompactNode removes from the disk of a node what was deleted before the call. Errors: [ErrNeedsUpgrade],
-// [ErrNoNode], ErrUnavailable.
+// CompactNode removes from the disk of a node what was deleted before the call. Errors: [ErrNoNode], ErrUnavailable.
 func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) {
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a compaction"); err != nil {
-		return Compacted{}, err
-	}
 	l := n.layouts.Current()
 	if l == nil {
 		return Compacted{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)

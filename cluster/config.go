@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"net/http"
 	"os"
@@ -79,13 +78,6 @@ type Config struct {
 	// Partitions is how many partitions a new cluster gets; 0 is [DefaultPartitions]. The
 	// number of an existing cluster never changes.
 	Partitions int
-	// Recommended gives the task hubs of a new cluster each safe setting that is off only because older programs must
-	// keep working: [history.HubSettings].ParkNondeterministic. It changes no existing cluster. Dev includes it. Code in
-	// Go has its own option, [reprise.Recommended].
-	Recommended bool
-	// HubEdition is [history.HubSettings].Edition for the task hubs of a new cluster. It changes no existing cluster, and
-	// no code in Go; see [reprise.Edition] for that.
-	HubEdition int
 
 	// TLSCert, TLSKey and TLSCA are PEM files for TLS. The certificate must have the URI
 	// reprise://node/NAME, with the name of the node. The node reads the files again when they
@@ -112,6 +104,9 @@ type Config struct {
 	// rises to it by itself. After that, no node can go back to the older release. 0 is a day. With a
 	// negative value, it rises only by [Node.UpgradeCluster]. The leader of the system group decides,
 	// so give all nodes the same value.
+	//
+	// A node without peers does not wait: it rises when it starts, unless the value is negative. With any value, a cluster
+	// below the level of the previous release rises to that one at once.
 	UpgradeAfter time.Duration
 
 	// Zone names what this node can fail together with, such as a data center or a rack. With three zones, no
@@ -133,10 +128,9 @@ type Config struct {
 	// WorkerOperationTimeout is the same for each operation of an entity. Within it, no other worker gets the operation.
 	// 0 is ten minutes, or ten times WorkerStepTimeout if that is longer.
 	WorkerOperationTimeout time.Duration
-	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity or operation; 0 is a second.
-	// A worker that shuts down needs that time. The activities of one that has died wait as long.
-	// A task hub of edition 2 gives its workers at least 30 seconds, except with Dev.
-	// A node that stops waits for the activities of its workers as long as any task hub does, and at least for StopGrace.
+	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity or operation. It is at
+	// least 30 seconds; with Dev, it can be less, and 0 is a second. A worker that shuts down needs that time. The activities
+	// of one that has died wait as long. A node that stops waits as long for the activities of its workers, and at least for StopGrace.
 	WorkerActivityGrace time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
@@ -166,11 +160,6 @@ type Config struct {
 	// fails with reprise.ErrNoOperation. 0 is ten minutes; with a negative value it fails at once. The
 	// node that leads the entity decides, so give all nodes the same value.
 	OperationWait time.Duration
-	// ReleaseWait is how long an entity waits for the release that has written its state, or a newer one, after that was
-	// last seen. Then an older release drops the fields that it does not know. 0 is ten minutes; with a negative value
-	// it does so at once. With KeepEntityFields, the entity waits without end. Give all nodes the same values.
-	ReleaseWait      time.Duration
-	KeepEntityFields bool
 	// TaskHub is where the node creates the schedules of its registry; empty: [history.DefaultTaskHub].
 	TaskHub history.TaskHub
 	// Memory is the node's memory budget in bytes: caches, replays, payloads and requests together stay within it.
@@ -213,8 +202,8 @@ type Config struct {
 	Members Membership
 	// LookupHost replaces the resolver for the names of other nodes and of this one, for tests.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// FormatLevel is the newest format level that the node knows; 0: [layout.FormatLevel]. With a
-	// lower one, a test runs the node as an older program.
+	// FormatLevel is the newest format level that the node knows; 0: [FormatLevel]. With the level
+	// before that, a test runs the node as the previous release.
 	FormatLevel int
 	// TuneRaft changes the sizes and timings of the log, so that a test sees in a minute what
 	// a node does in a day.
@@ -277,9 +266,8 @@ func (c Config) withDefaults() (Config, error) {
 		return invalid("snapshot-rate is %d bytes a second; give at least 1MB, or 0 for no limit", c.SnapshotRate)
 	case c.Partitions < 0 || c.Partitions > MaxPartitions:
 		return invalid("%d partitions; 1 to %d are possible", c.Partitions, MaxPartitions)
-	}
-	if err := (history.HubSettings{Edition: c.HubEdition}).Check(); err != nil {
-		return invalid("%v", err)
+	case c.FormatLevel != 0 && (c.FormatLevel < layout.OldestLevel || c.FormatLevel > layout.FormatLevel):
+		return invalid("format level %d; %d to %d are possible", c.FormatLevel, layout.OldestLevel, layout.FormatLevel)
 	}
 	if err := history.ValidateLabels(c.Labels); err != nil {
 		return invalid("%v", err)
@@ -308,11 +296,6 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.OperationWait != 0 {
 		c.Limits.OperationWait = c.OperationWait
-	}
-	if c.KeepEntityFields {
-		c.Limits.ReleaseWait = math.MaxInt64
-	} else if c.ReleaseWait != 0 {
-		c.Limits.ReleaseWait = c.ReleaseWait
 	}
 	if c.StopGrace == 0 {
 		c.StopGrace = DefaultStopGrace
@@ -400,7 +383,7 @@ func (c *Config) fillForDev() error {
 		}
 	}
 	c.Name, c.BootstrapExpect, c.Partitions = cmp.Or(c.Name, "dev"), 1, cmp.Or(c.Partitions, 1)
-	c.PeerAddr, c.GossipAddr, c.Recommended = "", "", true
+	c.PeerAddr, c.GossipAddr = "", ""
 	if c.Network == nil {
 		c.Network, c.Members = peer.NewMemory(0).Node(peer.NodeID(c.Name)), new(local.Alone)
 	}
@@ -453,14 +436,10 @@ const ParkedMessage = leader.ParkedMessage
 // UnboundLevel is below the level of everything that production logs.
 const UnboundLevel = leader.UnboundLevel
 
-// checkInitialSettings warns if [Config].Partitions or HubEdition has had no effect. The layout must be known.
-func (n *Node) checkInitialSettings() {
+// checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
+func (n *Node) checkPartitions() {
 	if have := len(n.layouts.Current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
 		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
 			"configured", n.cfg.Partitions, "partitions", have)
-	}
-	if have := n.layouts.Current().OtherHubs.Edition; have < n.cfg.HubEdition {
-		n.log.Warn("ignored the setting edition, which is only for a new cluster; run: reprise hub set --others --edition 2",
-			"configured", n.cfg.HubEdition, "edition", have)
 	}
 }

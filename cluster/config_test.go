@@ -31,6 +31,8 @@ func TestConfig(t *testing.T) {
 		{"a label with a comma", func(c *Config) { c.Labels = map[string]string{"gpu": "a,b"} }, false},
 		{"a rate without a unit", func(c *Config) { c.SnapshotRate = 50 }, false},
 		{"a negative disk budget", func(c *Config) { c.CatchUpDisk = -1 }, false},
+		{"the previous format level", func(c *Config) { c.FormatLevel = FormatLevel - 1 }, true},
+		{"an old format level", func(c *Config) { c.FormatLevel = 6 }, false},
 		{"too many partitions", func(c *Config) { c.Partitions = MaxPartitions + 1 }, false},
 	}
 	for _, c := range cases {

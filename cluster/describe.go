@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -181,7 +180,7 @@ func describeNode(node layout.Node, members []Member, info *local.NodeInfo) Node
 	}
 	if info != nil {
 		d.Labels, d.Orchestrations, d.Activities, d.Running = info.Labels, slices.Concat(info.Orchestrations, info.Versions), info.Activities, info.Running
-		d.Entities, d.Release = info.Entities, cmp.Or(info.Release, "0.0")
+		d.Entities, d.Release = info.Entities, info.Release
 		d.ClockAhead, d.ClockWrong = info.Clock.Ahead, info.Clock.Wrong
 		d.Problems, d.Withheld, d.ConsoleURL = info.Problems, info.Withheld, info.Console
 		d.DiskFree, d.DiskSize, d.DiskLow, d.DiskFull = info.Disk.Free, info.Disk.Size, info.Disk.Low, info.Disk.Full

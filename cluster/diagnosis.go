@@ -118,6 +118,8 @@ func (d *diagnosis) find(ctx context.Context) obstacle {
 	why := d.unsettled
 	d.mu.Unlock()
 	switch {
+	case record.Cluster != "" && d.awaitsLevel():
+		return d.lowLevel(why)
 	case record.Cluster != "":
 		return d.findLeaderless(ctx)
 	case record.Bootstrap != nil:
@@ -141,6 +143,23 @@ func (d *diagnosis) find(ctx context.Context) obstacle {
 	return o
 }
 
+// awaitsLevel reports whether the node has a layout, but does not work with it until its format level has risen.
+func (d *diagnosis) awaitsLevel() bool {
+	return d.layouts.Newest() != nil && d.layouts.Current() == nil
+}
+
+func (d *diagnosis) lowLevel(why error) obstacle {
+	l := d.layouts.Newest()
+	o := obstacle{
+		message: "this node serves once the format level of its cluster has risen; start a majority of the nodes with this release, or all nodes with this or the previous one",
+		details: []any{"level", l.FormatLevel, "needs", d.layouts.DueLevel(l), "nodes", l.Names()},
+	}
+	if why != nil {
+		o.details = append(o.details, "why", why)
+	}
+	return o
+}
+
 func (d *diagnosis) unfinishedBootstrap(p *local.Proposal, why error) obstacle {
 	switch {
 	case why != nil:
@@ -158,7 +177,7 @@ func (d *diagnosis) unfinishedBootstrap(p *local.Proposal, why error) obstacle {
 // findHere returns what keeps this node from serving: groups of which it has replicas, or shall
 // have them. What happens to groups elsewhere does not matter.
 func (d *diagnosis) findHere(ctx context.Context) obstacle {
-	if d.data.Record().Cluster == "" {
+	if d.data.Record().Cluster == "" || d.awaitsLevel() {
 		return d.find(ctx)
 	}
 	if d.layouts.Current() == nil {

@@ -21,7 +21,7 @@ var ErrDrainRefused = errors.New("drain refused")
 // DrainNode gives a node no new work, until [Node.UndoDrain] or its removal. The node hands its leaderships over,
 // and keeps its replicas. DrainNode returns when the mark is committed, with the version of a layout that has it.
 // [NodeDescription].DrainWaitsFor says what the node still does.
-// Errors: [ErrNoNode], [ErrDrainRefused], [ErrNeedsUpgrade], [ErrUnavailable].
+// Errors: [ErrNoNode], [ErrDrainRefused], [ErrUnavailable].
 func (n *Node) DrainNode(ctx context.Context, name string) (version uint64, err error) {
 	return n.setDrain(ctx, name, false)
 }
@@ -32,9 +32,6 @@ func (n *Node) UndoDrain(ctx context.Context, name string) (version uint64, err 
 }
 
 func (n *Node) setDrain(ctx context.Context, name string, undo bool) (version uint64, err error) {
-	if err := n.layouts.NeedsLevel(layout.RolloutLevel, "a drain"); err != nil {
-		return 0, err
-	}
 	err = n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
 		return n.setDrainAt(ctx, to, d.ClusterID, peer.NodeID(name), undo)
 	})

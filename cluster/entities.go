@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -104,12 +103,9 @@ type token struct {
 }
 
 // formatToken begins a token with the number of partitions, because a client may outlive a restore into another
-// number. Nodes below [layout.RolloutLevel] need 0 there.
+// number. The node must have a layout.
 func (n *Node) formatToken(t token) string {
-	var partitions uint16
-	if n.layouts.AtLevel(layout.RolloutLevel) {
-		partitions = uint16(len(n.layouts.Current().Partitions))
-	}
+	partitions := uint16(len(n.layouts.Current().Partitions))
 	b := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, partitions), uint16(t.partition))
 	return base64.RawURLEncoding.EncodeToString(append(b, t.after...))
 }
@@ -130,20 +126,6 @@ func (n *Node) parseToken(text string) (token, error) {
 
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
 func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
-	if err := n.router.AwaitLayout(ctx); err != nil {
-		return history.EntityDetail{}, err
-	}
-	if n.layouts.AtLevel(layout.ConsoleLevel) {
-		return n.entityDetail(ctx, ref)
-	}
-	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})
-	return history.EntityDetail{
-		ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog), Incomplete: true,
-	}, err
-}
-
-// entityDetail asks the leader for the detail of an entity and, if operations wait, for the causes.
-func (n *Node) entityDetail(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	d, err := route.EntityDetail.Invoke(ctx, n.router, ref)
 	d.State = scheduled.HideSeed(ref.ID, d.State)
 	if err != nil || d.Parked == "" && d.QueueLength == 0 {
@@ -163,12 +145,9 @@ func (n *Node) entityDetail(ctx context.Context, ref leader.InstanceRef) (histor
 const maxRedatedCalls = 5
 
 // CallEntity runs an operation of an entity, and returns its outcome. The request is repeated until there is one, but
-// the operation runs only once. A request without an identity gets one. Errors: [ErrNeedsUpgrade], [ErrUnavailable],
+// the operation runs only once. A request without an identity gets one. Errors: [ErrUnavailable],
 // and those of [leader.Leader.Call].
 func (n *Node) CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error) {
-	if err := n.needsRolloutLevel("a call of an entity by a client"); err != nil {
-		return history.OperationResult{}, err
-	}
 	if req.Identity.ID != "" {
 		return route.Call.Await(ctx, n.router, req)
 	}
@@ -181,12 +160,4 @@ func (n *Node) CallEntity(ctx context.Context, req leader.CallRequest) (history.
 		}
 		req.Identity.Sent = expired.Clock
 	}
-}
-
-// needsRolloutLevel returns an error unless all nodes are known to have [layout.RolloutLevel].
-func (n *Node) needsRolloutLevel(what string) error {
-	if n.layouts.Current() == nil {
-		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
-	}
-	return n.layouts.NeedsLevel(layout.RolloutLevel, what)
 }

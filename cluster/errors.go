@@ -54,5 +54,5 @@ var ErrNoLeader = route.ErrNoLeader
 // ErrNoNode: the cluster has no node with that name.
 var ErrNoNode = errors.New("no such node")
 
-// ErrNeedsUpgrade: not all nodes may know the request yet. Nothing was done.
+// ErrNeedsUpgrade: the cluster has not finished an upgrade that the request needs. Nothing was done.
 var ErrNeedsUpgrade = local.ErrNeedsUpgrade

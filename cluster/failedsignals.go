@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -17,7 +16,7 @@ type FailedSignalsQuery struct {
 	Prefix history.InstanceID
 	// Token is the one of the page before; empty for the first page.
 	Token string
-	// Events lists the dropped events instead. That needs format level 7.
+	// Events lists the dropped events instead.
 	Events bool
 }
 
@@ -29,23 +28,18 @@ type FailedSignalsList struct {
 	Token string
 }
 
-// FailedSignals lists the kept signals whose operations have failed. A cluster below format level 5 keeps none,
-// so the error is [ErrNeedsUpgrade].
+// FailedSignals lists the kept signals whose operations have failed.
 func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list FailedSignalsList, err error) {
 	at, err := n.parseToken(q.Token)
 	if err != nil {
 		return list, err
 	}
-	if err := n.needsRolloutLevel("keeping failed signals"); err != nil {
-		return list, fmt.Errorf("they are only in the logs of the nodes: %w", err)
-	}
-	if q.Events {
-		if err := n.layouts.NeedsLevel(history.EditionLevel, "keeping dropped events"); err != nil {
-			return list, err
-		}
+	parts, err := n.listedPartitions()
+	if err != nil {
+		return list, err
 	}
 	size := 0
-	for _, p := range n.layouts.Current().Partitions { // by ID
+	for _, p := range parts { // by ID
 		if p.ID < at.partition {
 			continue
 		}
@@ -75,19 +69,8 @@ func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list Fa
 
 // DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
 // of an orchestration. It returns when that is committed.
-// Errors: [ErrNeedsUpgrade], [ErrUnavailable], [leader.ErrInvalid].
+// Errors: [ErrUnavailable], [leader.ErrInvalid].
 func (n *Node) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
-	if err := n.needsRolloutLevel("dismissing failed signals"); err != nil {
-		return err
-	}
-	if req.Checks {
-		if err := n.layouts.NeedsLevel(history.EditionLevel, "dismissing steps to check"); err != nil {
-			return err
-		}
-	}
 	_, err := route.Dismiss.Invoke(ctx, n.router, req)
 	return err
 }
-
-// keepsFailedSignals reports whether all nodes know the rows of failed signals. An older leader would not purge them.
-func (n *Node) keepsFailedSignals() bool { return n.layouts.AtLevel(layout.RolloutLevel) }

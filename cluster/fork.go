@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -30,9 +29,9 @@ type ForkRequest struct {
 }
 
 // Fork starts a fork. It returns the position of the last event that the fork has, when all of it is
-// committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.History] and [leader.Leader.Fork].
+// committed. Errors: those of [leader.Leader.History] and [leader.Leader.Fork].
 func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err error) {
-	if err := n.checkFork(ctx, req); err != nil {
+	if err := n.checkChoice(ctx, req.Undone, nil); err != nil {
 		return 0, err
 	}
 	fork := leader.ForkRequest{
@@ -66,17 +65,10 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	return req.Event, nil
 }
 
-func (n *Node) checkFork(ctx context.Context, req ForkRequest) error {
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a fork"); err != nil {
-		return err
-	}
-	return n.checkChoice(ctx, req.Undone, nil)
-}
-
 // PreviewFork says what [Node.Fork] would do. It changes nothing. req.As may be empty.
-// Errors: [ErrNeedsUpgrade], [leader.ErrNotFound], [leader.ErrInvalid].
+// Errors: [leader.ErrNotFound], [leader.ErrInvalid].
 func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Preview, err error) {
-	if err := n.checkFork(ctx, req); err != nil {
+	if err := n.checkChoice(ctx, req.Undone, nil); err != nil {
 		return p, err
 	}
 	var read longRead
@@ -84,7 +76,7 @@ func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Prev
 	var fork leader.ForkRequest
 	event, err := n.past(ctx, req, &read, &fork, &p)
 	if err == nil {
-		_, err = partition.ReadForkOf(fork.Past, fork.Payloads, req.Instance.ID) // the checks of the fork's leader
+		_, err = partition.ReadFork(fork.Past, fork.Payloads, req.Instance.ID) // the checks of the fork's leader
 	}
 	if err == nil && req.As != "" {
 		err = n.checkFreeID(ctx, leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As})
@@ -149,7 +141,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		if err != nil {
 			return 0, err
 		}
-		point.Notes, unchecked = notes, !known && mayHaveUndone(in.Status) && n.layouts.AtLevel(layout.EffectsLevel)
+		point.Notes, unchecked = notes, !known && mayHaveUndone(in.Status)
 	}
 	type end struct {
 		events   int64
@@ -158,7 +150,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	}
 	var ends []end // of each episode that is copied
 	size, seen, hasPlace := 0, int64(0), true
-	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: n.layouts.StoreOnce()}
+	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: true}
 	for {
 		page, err := n.History(ctx, next)
 		if errors.Is(err, leader.ErrNotFound) && next.Execution != "" {
@@ -169,11 +161,6 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		}
 		fork.QueueAge, fork.Writer, fork.Home = page.QueueAge, page.Writer, page.Home
 		episodes := byEpisode(page.Events)
-		if !next.Stored {
-			for _, episode := range episodes {
-				page.Stored = append(page.Stored, partition.StoredEpisode{Row: history.EncodeEvents(episode)})
-			}
-		}
 		if len(page.Stored) != len(episodes) {
 			return 0, fmt.Errorf("read the history for a fork: got %d rows for %d episodes", len(page.Stored), len(episodes))
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -17,7 +16,7 @@ var ErrThawed = errors.New("somebody has thawed the cluster")
 
 // FreezeCluster brings the cluster to a standstill, and waits for that. The cluster refuses changes with
 // leader.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts
-// until [Node.ThawCluster]. Errors: [ErrThawed], [ErrNeedsUpgrade], [ErrUnavailable].
+// until [Node.ThawCluster]. Errors: [ErrThawed], [ErrUnavailable].
 func (n *Node) FreezeCluster(ctx context.Context) error {
 	version, err := n.BeginFreeze(ctx)
 	if err != nil {
@@ -63,16 +62,13 @@ func (n *Node) FreezeWaitsFor(ctx context.Context, version uint64) ([]string, er
 }
 
 // ThawCluster ends a freeze, also one that is not complete. It changes nothing if there is none.
-// Errors: [ErrNeedsUpgrade], [ErrUnavailable].
+// Errors: [ErrUnavailable].
 func (n *Node) ThawCluster(ctx context.Context) error {
 	_, err := n.setFreeze(ctx, true)
 	return err
 }
 
 func (n *Node) setFreeze(ctx context.Context, thaw bool) (version uint64, err error) {
-	if err := n.layouts.NeedsLevel(layout.RolloutLevel, "a freeze"); err != nil {
-		return 0, err
-	}
 	err = n.atSystemLeader(ctx, func(to peer.NodeID, d Description) (err error) {
 		if err = n.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {
 			err = n.control.Joiner.FetchLayout(ctx, to)

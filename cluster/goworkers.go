@@ -8,12 +8,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
-	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -27,19 +24,16 @@ func (n *Node) ConnectGoWorker(ctx context.Context, from WorkerCaller, stream te
 	if n.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	if err := n.layouts.NeedsLevel(layout.RolloutLevel, "a Go worker"); err != nil {
-		return err
-	}
 	return n.gateway.Connect(ctx, from.Hub, from.Agent, stream)
 }
 
 func (n *Node) newGateway() *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		Own: ownNames(), Dev: n.cfg.Dev, Self: n.self, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Changed: func() { n.pool.GoWorkersChanged() },
-		Adopt: n.adopt, Closed: n.takesNoWork, Refuses: n.refusesGoWorker, Streams: n.layouts.FlowControl, BoundAs: n.boundAs,
+		Adopt: n.adopt, Closed: n.takesNoWork, Refuses: n.refusesGoWorker, BoundAs: n.boundAs,
 		Memory: n.memory, Withdrawn: n.isWithdrawn,
 		StillConnected: func(ctx context.Context, w *history.Worker) bool { return n.pool.StillConnected(ctx, w) },
-		TakesSides:     func() bool { return n.layouts.AtLevel(history.EditionLevel) }, Nodes: func() int { return len(n.layouts.Current().Nodes) },
+		Nodes:          func() int { return len(n.layouts.Current().Nodes) },
 		Address: func() string {
 			m, _ := n.members.Get(n.self)
 			return m.APIAddr
@@ -56,12 +50,7 @@ func (n *Node) connectHosts() {
 	c.ReleaseName = n.releaseName
 	c.ReleaseOf, c.Older, c.Route = n.releaseOf, n.goIndex.Releases.Older, n.goIndex.Route
 	c.TookChild, c.Nearness, c.HasSide = n.calls.CheckChild, n.nearness, n.gateway.HasSide
-	c.NewFields = func(run rollout.Run, release uint64) *codecs.NewFields {
-		if found := n.calls.NewFields(run, release); found != nil && n.layouts.FormatLevel() >= history.EditionLevel {
-			return found
-		}
-		return nil
-	}
+	c.NewFields = n.calls.NewFields
 	c.CallWorker = func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error) {
 		return n.gateway.Call(ctx, w, tether.Method(method), body)
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/hubsettings"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -45,15 +44,12 @@ func (n *Node) fetchNewestLayout(ctx context.Context) error {
 	return n.control.Joiner.FetchLayout(ctx, peer.NodeID(d.Partitions[0].Leader))
 }
 
-// TaskHub returns a task hub. Errors: ErrNeedsUpgrade, ErrUnavailable.
+// TaskHub returns a task hub. Errors: ErrUnavailable.
 func (n *Node) TaskHub(ctx context.Context, name history.TaskHub) (TaskHub, error) {
 	_ = n.fetchNewestLayout(ctx) // without a leader, nobody can change settings, and those here must do
 	l := n.layouts.Current()
 	if l == nil {
 		return TaskHub{}, fmt.Errorf("read task hub %q: %w: %w", name, ErrUnavailable, rpc.ErrNotReady)
-	}
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
-		return TaskHub{}, err // older nodes count nothing
 	}
 	counts, err := n.router.CountHubs(ctx, l, name)
 	_, own := l.Hubs[name]
@@ -61,15 +57,12 @@ func (n *Node) TaskHub(ctx context.Context, name history.TaskHub) (TaskHub, erro
 }
 
 // TaskHubs returns all task hubs that have orchestrations or settings of their own. The first one has
-// no name. Errors: ErrNeedsUpgrade, ErrUnavailable.
+// no name. Errors: ErrUnavailable.
 func (n *Node) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 	_ = n.fetchNewestLayout(ctx) // as for TaskHub
 	l := n.layouts.Current()
 	if l == nil {
 		return nil, fmt.Errorf("list task hubs: %w: %w", ErrUnavailable, rpc.ErrNotReady)
-	}
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a list of task hubs"); err != nil {
-		return nil, err
 	}
 	counts, err := n.router.CountHubs(ctx, l, "")
 	if err != nil {
@@ -91,7 +84,7 @@ func (n *Node) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 
 // SetTaskHub replaces the settings of a task hub; nil: from now on, it has those of all others. If fields
 // are given, only these change. The empty name stands for all task hubs without settings of their own. It
-// returns when the change is committed. Errors: ErrHubRefused, ErrNeedsUpgrade, [leader.ErrInvalid],
+// returns when the change is committed. Errors: ErrHubRefused, [leader.ErrInvalid],
 // ErrUnavailable.
 func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
 	if name != "" {
@@ -115,17 +108,9 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		if err := checkArchiveKeys(settings.EncryptTo); err != nil {
 			return err
 		}
-		for _, row := range hubsettings.Table {
-			if err := n.layouts.NeedsLevel(row.Level, row.Feature); err != nil && !row.In(settings).IsZero() {
-				return err
-			}
-		}
 		if _, err := settings.With(*settings, fields...); err != nil { // so each field exists
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}
-	}
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
-		return err
 	}
 	return n.changeHub(ctx, name, func(to peer.NodeID, cluster string) error {
 		return n.control.AskToSetHub(ctx, to, cluster, name, settings, fields)
@@ -229,7 +214,7 @@ func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 	}
 	for _, events := range []bool{false, true} {
 		failed, err := n.FailedSignals(ctx, FailedSignalsQuery{Hub: hub, Events: events})
-		if err != nil && !errors.Is(err, ErrNeedsUpgrade) || len(failed.Signals) > 0 {
+		if err != nil || len(failed.Signals) > 0 {
 			return false
 		}
 	}
@@ -248,11 +233,8 @@ const (
 
 // EmptyTaskHub ends and deletes everything in a task hub, and returns when nothing is left. Unlike
 // [Node.DeleteTaskHub], it leaves the settings alone. So every node accepts new instances at once, and
-// nothing more is deleted after the call. Errors: [ErrNeedsUpgrade], [ErrUnavailable], and the context's.
+// nothing more is deleted after the call. Errors: [ErrUnavailable], and the context's.
 func (n *Node) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
-	if err := n.layouts.NeedsLevel(layout.WorkerLevel, "emptying a task hub"); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, emptyPatience)
 	defer cancel()
 	for wasEmpty := false; ; {
@@ -293,13 +275,10 @@ func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error
 	return all.Load(), err
 }
 
-// checkArchive checks [history.HubSettings].Archive. An older node would take an address for a directory.
+// checkArchive checks [history.HubSettings].Archive.
 func (n *Node) checkArchive(place string) error {
 	if !archive.InStore(place) {
 		return nil
-	}
-	if err := n.layouts.NeedsLevel(layout.EffectsLevel, "an archive in object storage"); err != nil {
-		return err
 	}
 	if _, err := n.openArchive(place); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)

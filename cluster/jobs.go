@@ -54,11 +54,7 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
 	}
-	if r.Change.Action == history.LetFail {
-		if err := n.canLetFail(ctx); err != nil {
-			return 0, err
-		}
-	}
+	r.Change = withGuard(r.Change) // a node of the previous release may run the job
 	counts, err := n.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
 	if err != nil {
 		return 0, err
@@ -123,7 +119,7 @@ type jobRunner struct{ node *Node }
 
 func (r *jobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
 	list, err := r.node.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
-	if err == nil && j.Change.Action == history.Rewind && r.node.layouts.AtLevel(history.EffectsLevel) {
+	if err == nil && j.Change.Action == history.Rewind {
 		list.Instances, err = r.node.trees.LeaveToParents(ctx, r.bulkRewind(reprise.Attempt(ctx).Instance, j), list.Instances)
 	}
 	for _, in := range list.Instances {
@@ -156,7 +152,7 @@ func (r *jobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref leader.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		plan, err := r.node.planRewind(ctx, ref, j.Change.Undone, j.Change.Guard)
+		plan, err := r.node.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
 		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
 			return nil, err
 		}

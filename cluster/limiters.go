@@ -12,14 +12,14 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Limiters returns the limiters of a task hub, sorted by name. Errors: [ErrNeedsUpgrade], [ErrUnavailable].
+// Limiters returns the limiters of a task hub, sorted by name. Errors: [ErrUnavailable].
 func (n *Node) Limiters(ctx context.Context, hub history.TaskHub) ([]history.LimiterState, error) {
-	if err := n.needsRolloutLevel("a limiter"); err != nil {
+	parts, err := n.listedPartitions()
+	if err != nil {
 		return nil, err
 	}
-	parts := n.layouts.Current().Partitions
 	owned := make([][]history.LimiterState, len(parts))
-	err := route.InParallel(len(parts), func(i int) (err error) {
+	err = route.InParallel(len(parts), func(i int) (err error) {
 		if owned[i], err = route.Limiters.Read(ctx, n.router, leader.LimitersRequest{Partition: parts[i].ID, Hub: hub}); err != nil {
 			return fmt.Errorf("list the limiters of partition %d: %w", parts[i].ID, err)
 		}
@@ -34,20 +34,14 @@ func (n *Node) Limiters(ctx context.Context, hub history.TaskHub) ([]history.Lim
 }
 
 // Limiter returns a limiter with a page of its keys, or with one key. Errors: [leader.ErrNotFound], [leader.ErrInvalid],
-// [ErrNeedsUpgrade], [ErrUnavailable].
+// [ErrUnavailable].
 func (n *Node) Limiter(ctx context.Context, hub history.TaskHub, q history.LimiterQuery) (history.LimiterDetail, error) {
-	if err := n.needsRolloutLevel("a limiter"); err != nil {
-		return history.LimiterDetail{}, err
-	}
 	return route.Limiter.Invoke(ctx, n.router, leader.LimiterRequest{Hub: hub, Query: q})
 }
 
 // ChangeLimiter changes a limiter or one of its keys. When that is committed, it returns the limiter as it is then; of
 // a deleted one, only the name. Errors: as for [Node.Limiter].
 func (n *Node) ChangeLimiter(ctx context.Context, hub history.TaskHub, c history.LimiterChange, who leader.RequestIdentity) (history.LimiterState, error) {
-	if err := n.needsRolloutLevel("a limiter"); err != nil {
-		return history.LimiterState{}, err
-	}
 	if _, err := route.ChangeLimiter.Invoke(ctx, n.router, leader.ChangeLimiterRequest{Hub: hub, Change: c, Identity: who}); err != nil {
 		return history.LimiterState{}, err
 	}
@@ -63,5 +57,5 @@ func (n *Node) ChangeLimiter(ctx context.Context, hub history.TaskHub, c history
 // hasNoLimiters reports whether a task hub is known to have no limiters.
 func (n *Node) hasNoLimiters(ctx context.Context, hub history.TaskHub) bool {
 	all, err := n.Limiters(ctx, hub)
-	return errors.Is(err, ErrNeedsUpgrade) || err == nil && len(all) == 0
+	return err == nil && len(all) == 0
 }

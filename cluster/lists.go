@@ -46,9 +46,9 @@ type InstancesList struct {
 
 // Instances lists orchestrations. Every partition answers with everything that was acknowledged before
 // the call. An orchestration that exists from the first page to the last appears exactly once, if it
-// fits the filter all the time. Errors: [ErrNeedsUpgrade], [leader.ErrInvalid], ErrUnavailable.
+// fits the filter all the time. Errors: [leader.ErrInvalid], ErrUnavailable.
 func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesList, err error) {
-	if err := n.prepareFilter(&q.Filter); err != nil {
+	if err := prepareFilter(&q.Filter); err != nil {
 		return list, err
 	}
 	size := 0
@@ -95,7 +95,7 @@ type InstanceCounts struct {
 // Errors: as for [Node.Instances].
 func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts, error) {
 	counts := InstanceCounts{Groups: make(map[string]int64)}
-	if err := n.prepareFilter(&q.Filter); err != nil {
+	if err := prepareFilter(&q.Filter); err != nil {
 		return counts, err
 	}
 	parts, err := n.listedPartitions()
@@ -258,32 +258,25 @@ func pageLength(limit int) int {
 	return min(limit, maxListPage)
 }
 
-// listedPartitions returns the partitions, if they keep lists.
+// listedPartitions returns the partitions, if the node has a layout.
 func (n *Node) listedPartitions() ([]layout.Partition, error) {
 	l := n.layouts.Current()
 	if l == nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	return l.Partitions, n.layouts.NeedsLevel(layout.ManagementLevel, "a list of orchestrations")
+	return l.Partitions, nil
 }
 
-// prepareFilter refuses a filter of which some leaders might ignore a part. It spells a release as the records do.
-func (n *Node) prepareFilter(f *history.Filter) error {
-	switch _, err := n.listedPartitions(); { // without a layout, the level is unknown
-	case err != nil:
-		return err
-	case f.Release != "":
-		name := history.ReleaseName(f.Release)
-		if name == "" {
-			return fmt.Errorf("%w: the filter has the release %.40q, which is no name", leader.ErrInvalid, f.Release)
-		}
-		f.Release = name
-		return n.layouts.NeedsLevel(history.EditionLevel, "a filter by release")
-	case len(f.Where) > 0:
-		return n.layouts.NeedsLevel(layout.EffectsLevel, "a condition on a tag")
-	case f.TopLevel:
-		return n.layouts.NeedsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
+// prepareFilter spells the release of a filter as the records do.
+func prepareFilter(f *history.Filter) error {
+	if f.Release == "" {
+		return nil
 	}
+	name := history.ReleaseName(f.Release)
+	if name == "" {
+		return fmt.Errorf("%w: the filter has the release %.40q, which is no name", leader.ErrInvalid, f.Release)
+	}
+	f.Release = name
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -16,18 +15,18 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
+// misreadLevel is the format level of release 0.3.
+const misreadLevel = 4
+
 // correctSchedules wakes the schedules whose expression release 0.3 has misread, so that they correct their days
-// now and not after their next run. A node of 0.3 ignores such a wake-up. But each node does this when it starts
-// in a cluster with the level of 0.3, and the last one to be upgraded finds no such node. A paused
-// restore has a higher level than its backup, so its nodes do this when the pause ends.
-func (n *Node) correctSchedules(ctx context.Context) {
-	var first *layout.Layout // that this node has seen
+// now and not after their next run. found is the layout that the start has found in the directory, or nil. That of a
+// paused restore does not show for long where it came from, so its nodes do this when the pause ends.
+func (n *Node) correctSchedules(ctx context.Context, found *layout.Layout) {
+	if found == nil || found.FormatLevel != misreadLevel && !found.Paused {
+		return
+	}
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
-		l := n.layouts.Current()
-		if first = cmp.Or(first, l); l != nil && !l.Paused {
-			if first.FormatLevel != layout.ScheduleLevel && !first.Paused {
-				return
-			}
+		if l := n.layouts.Current(); l != nil && !l.Paused {
 			err := n.wakeMisread(ctx)
 			if err == nil || ctx.Err() != nil {
 				return

@@ -151,7 +151,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	}
 	runner, checked := &jobRunner{}, preflightNames(registry)
 	var n *Node
-	registry = registry.With(jobs.Registry(runner)).With(schedules.RegistryAt(func() *layout.Layout { return n.layouts.Current() }))
+	registry = registry.With(jobs.Registry(runner)).With(schedules.Registry(func() *layout.Layout { return n.layouts.Current() }))
 	if err := registry.Err(); err != nil {
 		return nil, err
 	}
@@ -204,8 +204,9 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	if n.data.UsedReserve {
 		n.log.Error("DISK IS FULL: the node has used its reserve of space to start; make space soon", "dir", n.cfg.DataDir)
 	}
-	n.layouts = local.NewLayouts(n.data)
+	n.layouts = local.NewLayouts(n.data, n.cfg.levelAlone())
 	record := n.data.Record()
+	found := record.Layout
 	if err := local.CheckFormat(record.Format, n.cfg.FormatLevel); err != nil {
 		return fmt.Errorf("%s: %w", n.cfg.DataDir, err)
 	}
@@ -228,6 +229,9 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return err
 	})
 	watch.WaitsFor("other nodes")
+	if err := n.raiseDirectory(startMembers); err != nil {
+		return err
+	}
 	if err := n.replaceStores(ctx, startMembers); err != nil {
 		return err
 	}
@@ -305,7 +309,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	}
 	n.tasks.Go(func() { n.feed.Run(n.ctx) })
 	n.tasks.Go(func() { n.declareSchedules(n.ctx) })
-	n.tasks.Go(func() { n.correctSchedules(n.ctx) })
+	n.tasks.Go(func() { n.correctSchedules(n.ctx, found) })
 	n.tasks.Go(func() { n.control.CompleteFreezes(n.ctx) })
 	n.tasks.Go(func() { n.goIndex.Run(n.ctx) })
 	n.tasks.Go(n.calls.Run)
@@ -323,13 +327,7 @@ func (n *Node) openLog() (err error) {
 	cfg := raftlog.Config{
 		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal, Sleeper: idle.Of(n.ctx),
 		CatchUpBytes: n.cfg.CatchUpDisk, SnapshotRate: n.cfg.SnapshotRate,
-		CompressSnapshots: func() bool { return n.layouts.AtLevel(history.EffectsLevel) },
-		EntryFilesFrom: func() int {
-			if !n.layouts.AtLevel(history.EffectsLevel) {
-				return 0
-			}
-			return 96 << 10 // entries of small turns stay below that, and need only one fsync
-		},
+		EntryFilesFrom: 96 << 10, // entries of small turns stay below that, and need only one fsync
 		TimeFsync: func(took time.Duration) {
 			n.metrics.Fsync(took)
 			n.disk.Observe(took)
@@ -372,11 +370,14 @@ func (n *Node) connect() {
 	n.relay.LimitPassing(n.memory.Transit)
 	n.rpc = rpc.New(n.ctx, n.relay, &n.tasks)
 	n.replicas = local.NewReplicas(n.log, n.data, n.host, n.members, &n.changed, n.isStopping)
-	checkInitialSettings := sync.OnceFunc(n.checkInitialSettings)
+	checkPartitions := sync.OnceFunc(n.checkPartitions)
 	n.layouts.OnChange = func() {
-		checkInitialSettings()
-		n.expect(n.layouts.Current())
+		n.expect(n.layouts.Newest())
 		n.followRevocations()
+		if n.layouts.Current() == nil {
+			return
+		}
+		checkPartitions()
 		n.followDrains()
 		n.followReleases()
 		n.announce()
@@ -390,14 +391,13 @@ func (n *Node) connect() {
 	n.router = route.NewRouter(n.ctx, n.self, n.rpc, n.layouts, n.members, n.replicas, &n.changed)
 	n.control = control.New(control.Config{
 		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
-		Recommended: n.cfg.Recommended, HubEdition: n.cfg.HubEdition,
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
 		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered, NeededBy: n.neededBy,
 		Isolated: n.access.Isolates,
 		AskAll:   n.askAll, FollowRevocations: n.followRevocations,
 	})
-	n.trees = &family.Trees{Reader: n, List: n.listForTrees, Router: n.router, Layouts: n.layouts}
+	n.trees = &family.Trees{Reader: n, List: n.listForTrees, Router: n.router}
 	n.admission = admission.New(n.self, n.rpc, n.router, n.layouts)
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.bindingOrchestration, n.bindingEntity)
 	n.goCode.Replays = n.memory.Replays
@@ -416,15 +416,15 @@ func (n *Node) connect() {
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Release: n.releaseName(nil, n.self), Stalls: n.goCode.Stalls,
 		Own: jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
-		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGraceNow: n.WorkerStopGrace,
+		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
-		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses, Witnessed: n.directory.Witnessed,
+		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses(), Witnessed: n.directory.Witnessed,
 		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
-		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence, AtLevel: n.layouts.AtLevel,
+		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence,
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)
 		},
-		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
+		BoundAs: n.boundAs, Isolated: n.access.Isolates,
 		EarlierHubs: n.goIndex.Hubs(), EarlierSDKHubs: n.goIndex.HubsWithSDKs(),
 	})
 	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
@@ -459,12 +459,12 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		NeedsCaller:    n.calls.NeedsCaller,
 		RunsInGo:       n.dispatcher.RunsInGo,
 		TurnRunsOn:     n.dispatcher.TurnRunsOn,
-		PartitionOf:    n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, ShortestEntityStay: n.layouts.ShortestEntityStay, Spans: n.spanTaker(),
-		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: n.feed.Meter(n.metrics.Meter(partition)),
+		PartitionOf:    n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, ShortestEntityStay: n.layouts.ShortestEntityStay, Spans: n.spanTaker(),
+		Meter: n.feed.Meter(n.metrics.Meter(partition)),
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
-		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized, KeepFailedSignals: n.keepsFailedSignals,
-		CountBuffered: n.layouts.CountBuffered, StoreOnce: n.layouts.StoreOnce, Paused: n.paused, Freeze: n.freezeState, FlowControl: n.layouts.FlowControl,
+		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
+		Paused: n.paused, Freeze: n.freezeState,
 		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.scheduledRuns().LastResults, Background: &n.share,
 	}
 	if n.cfg.Dev {

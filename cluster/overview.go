@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -193,9 +192,6 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 
 // sampleAll asks all partitions at once. They share the number of records.
 func sampleAll[A any](ctx context.Context, n *Node, r *route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
-	if err := n.layouts.NeedsLevel(layout.ConsoleLevel, "an overview"); err != nil {
-		return nil, err
-	}
 	parts, err := n.listedPartitions()
 	if err != nil {
 		return nil, err
@@ -210,8 +206,7 @@ func sampleAll[A any](ctx context.Context, n *Node, r *route.Reading[leader.Samp
 	})
 }
 
-// sumLastHour adds up the minutes of all partitions. A leader sends only those that it has counted, and a
-// leader of release 0.3 sends none.
+// sumLastHour adds up the minutes of all partitions. A leader sends only those that it has counted.
 func sumLastHour(partitions []partition.Findings, now time.Time) []history.Minute {
 	sums, full := make([]history.Minute, history.TrendMinutes), make([]int, history.TrendMinutes)
 	first := now.UTC().Truncate(time.Minute).Add(-(history.TrendMinutes - 1) * time.Minute)

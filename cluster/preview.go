@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -20,6 +19,7 @@ func (n *Node) Preview(ctx context.Context, ref leader.InstanceRef, c history.Ch
 	if err := validatePreview(c); err != nil {
 		return history.Preview{}, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
+	c = withGuard(c)
 	if ref.ID.IsEntity() && c.Action == history.Purge {
 		return n.previewEntityPurge(ctx, ref)
 	}
@@ -43,7 +43,7 @@ func (n *Node) Refusals(ctx context.Context, ref leader.InstanceRef) (map[histor
 	}
 	all := make(map[history.Action]string)
 	for _, action := range history.JobActions() {
-		if text := n.refusalOf(history.Change{Action: action}, leader.Forecast{Instance: in}); text != "" {
+		if text := preview.Refusal(history.Change{Action: action}, leader.Forecast{Instance: in}); text != "" {
 			all[action] = text
 		}
 	}
@@ -67,25 +67,21 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if err := n.checkChoice(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
-	exact, read := n.layouts.AtLevel(layout.ConsoleLevel), n.forecast
-	if !exact {
-		read = n.forecastFromStatus
-	}
-	f, err := read(ctx, req)
+	f, err := n.forecast(ctx, req)
 	if err != nil {
 		return history.Preview{}, err
 	}
 	if n.freezeState().Stage != freeze.Thawed {
 		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
 	}
-	if c.Action == history.Terminate && c.Recursive && n.layouts.AtLevel(layout.ManagementLevel) {
+	if c.Action == history.Terminate && c.Recursive {
 		return n.trees.PreviewTerminate(ctx, c, f)
 	}
-	if c.Action == history.Rewind && exact && preview.Fits(c, f) {
+	if c.Action == history.Rewind && preview.Fits(c, f) {
 		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, n.rewindSource())
 		return plan.Preview, err
 	}
-	if text := n.refusalOf(c, f); text != "" {
+	if text := preview.Refusal(c, f); text != "" {
 		return history.Preview{Refusal: text}, nil
 	}
 	switch {
@@ -104,46 +100,12 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 		ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 		defer cancel()
 		return n.trees.PreviewRestart(ctx, f.Instance, c.NewIDs), nil
-	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
-		return preview.Rough(c.Action), nil
 	}
 	return preview.Of(c, f), nil
 }
 
 func (n *Node) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
 	return route.Forecast.Invoke(ctx, n.router, req)
-}
-
-// forecastFromStatus returns as much of a forecast as a leader below [layout.ConsoleLevel] can tell.
-func (n *Node) forecastFromStatus(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
-	in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance})
-	awaited := slices.ContainsFunc(in.Causes, func(c history.Cause) bool {
-		return c.Kind == history.WaitsForEvent && history.EventName(c.Target) == history.EventName(req.Event)
-	})
-	return leader.Forecast{Instance: in, Begun: in.Status != history.Pending, Awaited: awaited}, err
-}
-
-// refusalOf says why a change is not possible, or would change nothing. Empty: it is possible.
-func (n *Node) refusalOf(c history.Change, f leader.Forecast) string {
-	if text := preview.Refusal(c, f); text != "" {
-		return text
-	}
-	return n.levelRefusal(c.Action)
-}
-
-// levelRefusal says that the format level is too low for an action. Empty: it is not.
-func (n *Node) levelRefusal(action history.Action) string {
-	if feature := featureOfAction[action]; feature != "" {
-		if err := n.layouts.NeedsLevel(layout.ManagementLevel, feature); err != nil {
-			return preview.Sentences(err.Error())
-		}
-	}
-	return ""
-}
-
-var featureOfAction = map[history.Action]string{
-	history.Suspend: route.Suspend.Feature, history.Resume: route.Resume.Feature, history.Rewind: route.Rewind.Feature,
-	history.Restart: route.Origin.Feature, history.Purge: route.Purge.Feature, history.RetryNow: route.RetryNow.Feature,
 }
 
 func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
@@ -164,8 +126,6 @@ func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (
 		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
 	case !e.Exists && len(e.Failed) == 0:
 		return p, leader.ErrNotFound
-	default:
-		p.Refusal = n.levelRefusal(history.Purge)
 	}
 	if p.Refusal == "" {
 		p.Consequences = []string{"Its state is deleted for good. Its next operation creates it again."}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/freeze"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -22,14 +20,15 @@ import (
 // maxListedQueues bounds the answer of [Node.Queues].
 const maxListedQueues = 10_000
 
-// Queues returns the queues of a task hub, sorted by name. Errors: [ErrNeedsUpgrade], [ErrUnavailable], and
+// Queues returns the queues of a task hub, sorted by name. Errors: [ErrUnavailable], and
 // [leader.ErrTooLarge] if there are more than 10,000.
 func (n *Node) Queues(ctx context.Context, hub history.TaskHub) ([]history.QueueState, error) {
-	if err := n.needsRolloutLevel("a queue"); err != nil {
+	parts, err := n.listedPartitions()
+	if err != nil {
 		return nil, err
 	}
 	var all []history.QueueState
-	for _, p := range n.layouts.Current().Partitions {
+	for _, p := range parts {
 		for req, more := (leader.QueuesRequest{Partition: p.ID, Hub: hub}), true; more; {
 			page, err := route.Queues.Read(ctx, n.router, req)
 			if err != nil {
@@ -46,21 +45,15 @@ func (n *Node) Queues(ctx context.Context, hub history.TaskHub) ([]history.Queue
 }
 
 // Queue describes a queue with a page of its keys, or with one key and its runs. It is linearizable. Errors:
-// [leader.ErrNotFound], [leader.ErrInvalid], [ErrNeedsUpgrade], [ErrUnavailable].
+// [leader.ErrNotFound], [leader.ErrInvalid], [ErrUnavailable].
 func (n *Node) Queue(ctx context.Context, hub history.TaskHub, q history.QueueQuery) (history.QueueDetail, error) {
-	if err := n.needsRolloutLevel("a queue"); err != nil {
-		return history.QueueDetail{}, err
-	}
 	return route.Queue.Invoke(ctx, n.router, leader.QueueRequest{Hub: hub, Query: q})
 }
 
 // ChangeQueue changes a queue or one of its keys, and returns the queue when that is committed. Only a change that
 // sets a limit creates a queue. The errors are those of [Node.Queue].
 func (n *Node) ChangeQueue(ctx context.Context, hub history.TaskHub, c history.QueueChange, who leader.RequestIdentity) (history.QueueState, error) {
-	if err := n.needsRolloutLevel("a queue"); err != nil {
-		return history.QueueState{}, err
-	}
-	if err := n.layouts.NeedsLevel(history.EffectsLevel, "CancelWithoutPlace"); err != nil && c.Declared.CountsAway() {
+	if err := n.router.AwaitLayout(ctx); err != nil {
 		return history.QueueState{}, err
 	}
 	if n.layouts.Hub(hub).Deleted {
@@ -72,7 +65,7 @@ func (n *Node) ChangeQueue(ctx context.Context, hub history.TaskHub, c history.Q
 // hasNoQueues reports whether a task hub is known to have no queues.
 func (n *Node) hasNoQueues(ctx context.Context, hub history.TaskHub) bool {
 	queues, err := n.Queues(ctx, hub)
-	return errors.Is(err, ErrNeedsUpgrade) || err == nil && len(queues) == 0
+	return err == nil && len(queues) == 0
 }
 
 // positionPatience is how long [Node.Why] waits for the owner of a queue.
@@ -101,7 +94,7 @@ func (n *Node) addQueuePositions(ctx context.Context, ref leader.InstanceRef, ca
 // displacement returns why the queue of a run would not take it back at an age, or "". A newer run may still come
 // afterwards, so the owner checks again when the run asks.
 func (n *Node) displacement(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
-	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil || !n.layouts.AtLevel(history.EffectsLevel) {
+	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil {
 		return "", nil
 	}
 	a, err := route.QueuePosition.Invoke(ctx, n.router, leader.PositionRequest{Instance: in.Ref, Queue: in.Queue.Queue, Key: in.Queue.Key, Age: age})
@@ -120,7 +113,7 @@ func (n *Node) admitQueued(ctx context.Context, req *leader.StartRequest) error 
 	if err := decision.CheckQueueTags(req.Tags); err != nil && req.Queue == nil { // a restart has the queue of its run
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := n.checkQueueEntry(entry); err != nil {
+	if err := checkQueueEntry(entry); err != nil {
 		return err
 	}
 	declares := func(q reprise.Queue) bool { return q.Name() == entry.Queue }
@@ -139,19 +132,15 @@ func (n *Node) admitQueued(ctx context.Context, req *leader.StartRequest) error 
 	}
 }
 
-// checkQueueEntry refuses an invalid entry, and one that a leader of an older release would ignore.
-func (n *Node) checkQueueEntry(entry *history.QueueEntry) error {
+func checkQueueEntry(entry *history.QueueEntry) error {
 	if err := entry.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if entry.Limits.CountsAway() {
-		return n.layouts.NeedsLevel(layout.EffectsLevel, "CancelWithoutPlace")
-	}
-	return n.layouts.NeedsLevel(layout.RolloutLevel, "a queue")
+	return nil
 }
 
 // checkScheduleQueue checks the queue that the tags of a schedule name.
-func (n *Node) checkScheduleQueue(spec *schedule.Spec) error {
+func checkScheduleQueue(spec *schedule.Spec) error {
 	entry := history.QueueOfTags(spec.Tags)
 	switch {
 	case entry == nil:
@@ -162,5 +151,5 @@ func (n *Node) checkScheduleQueue(spec *schedule.Spec) error {
 	if err := decision.CheckQueueTags(spec.Tags); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	return n.checkQueueEntry(entry)
+	return checkQueueEntry(entry)
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -44,7 +42,7 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 
 // RevokeNode is [Node.RemoveNode], and makes all nodes refuse the certificates of that name, except the untold nodes,
 // which could not be reached. If the node runs and still has replicas or activities, it is only removed, and pending
-// is true: call again. Further errors: ErrRevocationRefused, ErrNeedsUpgrade.
+// is true: call again. Further errors: ErrRevocationRefused.
 func (n *Node) RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error) {
 	if err := n.prepareRevocation(ctx); err != nil {
 		return nil, false, err
@@ -86,14 +84,14 @@ func (n *Node) stillWorks(ctx context.Context, name peer.NodeID) (bool, error) {
 
 // RevokeCertificate makes all nodes refuse the key of a certificate, except the untold ones, which could not be reached.
 // With undo, they accept the certificate. It is for the server; programs use the client.
-// Errors: ErrRevocationRefused, ErrNeedsUpgrade, ErrUnavailable.
+// Errors: ErrRevocationRefused, ErrUnavailable.
 func (n *Node) RevokeCertificate(ctx context.Context, t certs.Target, undo bool) (untold []string, err error) {
 	return n.revoke(ctx, control.Revocation{Certificate: t, Undo: undo})
 }
 
 // Revocations returns what the cluster refuses. It is for the server; programs use the client. Error: ErrUnavailable.
 func (n *Node) Revocations(ctx context.Context) (certs.Revoked, error) {
-	if err := n.prepareRevocation(ctx); err != nil && !errors.Is(err, ErrNeedsUpgrade) {
+	if err := n.prepareRevocation(ctx); err != nil {
 		return certs.Revoked{}, err
 	}
 	return n.layouts.Current().Revoked, nil
@@ -110,13 +108,13 @@ func (n *Node) revoke(ctx context.Context, r control.Revocation) (untold []strin
 	return untold, err
 }
 
-// prepareRevocation learns the newest layout, and checks its level.
+// prepareRevocation learns the newest layout.
 func (n *Node) prepareRevocation(ctx context.Context) error {
 	return n.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error {
 		if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
 			return fmt.Errorf("%w: read the layout from %s: %w", ErrUnavailable, to, err)
 		}
-		return n.layouts.NeedsLevel(layout.EffectsLevel, "a revocation")
+		return nil
 	})
 }
 

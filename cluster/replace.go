@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -38,7 +37,7 @@ const (
 // it sets its stores aside, also if they no longer open, and gets replicas with new identities. ReplaceReplicas
 // returns when the order is committed. An order changes nothing while the node follows an earlier one, unless
 // the new replicas are damaged, too.
-// Errors: [ErrNoNode], [ErrReplaceRefused], [ErrNeedsUpgrade], [ErrUnavailable].
+// Errors: [ErrNoNode], [ErrReplaceRefused], [ErrUnavailable].
 func (n *Node) ReplaceReplicas(ctx context.Context, name string) error {
 	for node := peer.NodeID(name); ; {
 		l := n.layouts.Current()
@@ -51,9 +50,6 @@ func (n *Node) ReplaceReplicas(ctx context.Context, name string) error {
 		to, err := checkReplace(ctx, l, node, n.askAll)
 		if err != nil {
 			return err
-		}
-		if err := n.layouts.NeedsLevel(history.EditionLevel, "replacing replicas"); err != nil {
-			return fmt.Errorf("%w; an upgrade cannot be undone, so you may prefer to move the data directory of %s away, and let it join with an empty one", err, name)
 		}
 		if followsOrder(l, node, n.askAll(ctx)[node]) {
 			return nil
@@ -163,7 +159,7 @@ func (n *Node) awaitMajority(ctx context.Context, order uint64) bool {
 	expires := time.Now().Add(orderLifetime)
 	// The first pause lets the operator's call return, which may go through this node.
 	for logged := false; chans.Sleep(ctx, replacePause) && n.data.Record().Order() == order; logged = true {
-		switch _, err := checkReplace(ctx, n.layouts.Current(), n.self, n.askAll); {
+		switch _, err := checkReplace(ctx, n.layouts.Newest(), n.self, n.askAll); {
 		case err == nil:
 			return true
 		case time.Now().After(expires):
@@ -187,7 +183,7 @@ func (n *Node) dropReplaced(ctx context.Context) {
 			if dropped || !n.space.State().Low {
 				continue
 			}
-			if _, err := checkReplace(ctx, n.layouts.Current(), n.self, n.askAll); err != nil {
+			if _, err := checkReplace(ctx, n.layouts.Newest(), n.self, n.askAll); err != nil {
 				continue
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -18,7 +17,7 @@ import (
 const orderPatience = 250 * time.Millisecond
 
 func mayGetOrders(r local.Record) bool {
-	return r.Format >= history.EditionLevel && r.Layout != nil && len(r.Layout.Nodes) > 1
+	return r.Layout != nil && len(r.Layout.Nodes) > 1
 }
 
 // noteFailure makes the next start search patiently for an order to replace the replicas. A node that

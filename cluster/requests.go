@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/scheduled"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -45,11 +44,6 @@ func (n *Node) Execute(ctx context.Context, req leader.StartRequest) (leader.Ins
 func (n *Node) admitStart(ctx context.Context, req *leader.StartRequest) error {
 	if err := n.router.AwaitLayout(ctx); err != nil {
 		return err
-	}
-	if req.SameOrchestrator {
-		if err := n.layouts.NeedsLevel(history.EditionLevel, "StartOnce"); err != nil {
-			return err
-		}
 	}
 	return n.admitQueued(ctx, req)
 }
@@ -91,21 +85,11 @@ func (n *Node) Query(ctx context.Context, req leader.QueryRequest) (leader.Query
 // Update asks an orchestration to do something, and returns its reply. The request is repeated
 // until there is one, but the orchestration does it only once.
 func (n *Node) Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error) {
-	if req.Identity.Receipt || len(req.Tags) > 0 {
-		if err := n.awaitEffectsLevel(ctx, "an update with a message ID or tags"); err != nil {
-			return leader.UpdateReply{}, err
-		}
-	}
 	return route.Update.Await(ctx, n.router, req)
 }
 
 // Raise raises an external event for an instance. It returns when the event is committed.
 func (n *Node) Raise(ctx context.Context, req leader.RaiseRequest) error {
-	if len(req.Tags) > 0 {
-		if err := n.awaitEffectsLevel(ctx, "an event with tags"); err != nil {
-			return err
-		}
-	}
 	_, err := route.Raise.Invoke(ctx, n.router, req)
 	return err
 }
@@ -148,11 +132,8 @@ func (n *Node) Entity(ctx context.Context, req leader.EntityStatusRequest) (lead
 }
 
 // Send sends an event or an update to the open run of an instance, or to a new one. An update must have an identity.
-// Errors: [ErrNeedsUpgrade], and those of [leader.Leader.Send].
+// Errors: those of [leader.Leader.Send].
 func (n *Node) Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error) {
-	if err := n.awaitEffectsLevel(ctx, "a start with a message"); err != nil {
-		return leader.SendAnswer{}, err
-	}
 	if err := n.admitStart(ctx, &req.Start); err != nil {
 		return leader.SendAnswer{}, err
 	}
@@ -168,12 +149,4 @@ func (n *Node) Send(ctx context.Context, req leader.SendRequest) (leader.SendAns
 	}
 	req.Start.Refusal = n.admission.Check(ctx, hub)
 	return send(ctx, n.router, req)
-}
-
-// awaitEffectsLevel waits for the layout, and returns an error unless the cluster has [history.EffectsLevel].
-func (n *Node) awaitEffectsLevel(ctx context.Context, what string) error {
-	if err := n.router.AwaitLayout(ctx); err != nil {
-		return err
-	}
-	return n.layouts.NeedsLevel(history.EffectsLevel, what)
 }

@@ -24,7 +24,7 @@ type RestoreConfig struct {
 	// Now reads the wall clock; nil: time.Now.
 	Now func() time.Time
 	// Paused makes a cluster that can be read, but runs no code, fires no timer and purges nothing until
-	// [Node.ResumeCluster]. It has at least format level 5, so that no older node can run it.
+	// [Node.ResumeCluster].
 	Paused bool
 	// Partitions is how many partitions the new cluster gets, up to [MaxPartitions]; 0: those of the backup. With
 	// another number, DataDir needs room for a temporary second copy of the state.

@@ -6,28 +6,24 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/preview"
-	"github.com/reprise-run/reprise/cluster/internal/remotecode"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Rewind lets an instance that has failed run on from before its failure. It returns when that is
-// committed. An instance that still claims its steps gets the decisions. Errors: [ErrNeedsUpgrade], and those of
+// committed. An instance that still claims its steps gets the decisions. Errors: those of
 // [leader.Leader.Rewind].
-func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) (err error) {
+func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) error {
 	if err := n.checkChoice(ctx, req.Undone, req.Guard); err != nil {
 		return err
 	}
-	var plan preview.RewindPlan
-	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		req.Undone = ""
-	} else if plan, err = n.planRewind(ctx, req.Instance, req.Undone, req.Guard); err == nil {
+	req.Guard = req.Guard.With() // a leader of the previous release guards only if there is one
+	plan, err := n.planRewind(ctx, req.Instance, req.Undone, req.Guard)
+	if err == nil {
 		req.Found = plan.Found // only the leader may refuse: it may have done an earlier copy of the request
 	} else if !errors.Is(err, leader.ErrNotFound) {
 		return err
@@ -40,26 +36,26 @@ func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) (err error)
 		return err
 	}
 	err = plan.Reopening.Do(ctx, req.Identity, send)
-	if errors.Is(err, leader.ErrNotRewindable) && n.layouts.AtLevel(history.EditionLevel) { // jobs store the plan
+	if errors.Is(err, leader.ErrNotRewindable) { // jobs store the plan
 		return preview.Refused(err, plan.Plan)
 	}
 	return err
 }
 
-// checkChoice refuses a choice for undone steps or a guard that the cluster does not know.
+// withGuard gives a rewind without decisions an empty guard. Nodes of the previous release guard only if there is one.
+func withGuard(c history.Change) history.Change {
+	if c.Action == history.Rewind {
+		c.Guard = c.Guard.With()
+	}
+	return c
+}
+
+// checkChoice refuses an invalid choice for undone steps or an invalid guard, and waits for the layout.
 func (n *Node) checkChoice(ctx context.Context, choice history.Undone, guard *history.Guard) error {
 	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	switch err := n.router.AwaitLayout(ctx); {
-	case err != nil:
-		return err
-	case guard != nil:
-		return n.layouts.NeedsLevel(history.EditionLevel, "a guarded rewind")
-	case choice.Choice() == history.RedoUndone:
-		return n.layouts.NeedsLevel(layout.EffectsLevel, "redoing undone steps")
-	}
-	return nil
+	return n.router.AwaitLayout(ctx)
 }
 
 func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
@@ -73,22 +69,12 @@ func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice hi
 func (n *Node) rewindSource() preview.Source {
 	return preview.Source{
 		Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, WentOnAbove: n.wentOnAbove,
-		Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers, Schedules: n.scheduledRuns(),
+		Displacement: n.displacement, Schedules: n.scheduledRuns(),
 	}
-}
-
-// onlyOldWorkers implements [preview.Source].OnlyOldWorkers.
-func (n *Node) onlyOldWorkers(in leader.Instance) bool {
-	work := history.WorkOf(in.Ref.Hub, in.Name, in.Version)
-	workers := n.goWorkersOf(work)
-	return !in.OnWorker && !n.nodesBind(work) && len(workers) > 0 && !slices.ContainsFunc(workers, remotecode.CanGuard)
 }
 
 // undoneAbove implements [preview.Source].UndoneAbove.
 func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
-	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return nil, "", nil
-	}
 	const (
 		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
 		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
@@ -202,9 +188,6 @@ func (n *Node) readEpisodes(ctx context.Context, ref leader.InstanceRef, add fun
 
 // missingNotes lets the code replay a history of an earlier release. known is false if no code can do that.
 func (n *Node) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes history.Notes, known bool, err error) {
-	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return nil, false, nil
-	}
 	answer, err := n.Query(ctx, leader.QueryRequest{Instance: ref, Name: history.NotesQuery})
 	if errors.Is(err, leader.ErrUnbound) || errors.Is(err, leader.ErrNoHandler) || answer.Failure != nil {
 		return nil, false, nil

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -168,9 +167,6 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 		}
 		c = history.Canary{Release: history.ReleaseName(c.Release), Percent: c.Percent, AutoStop: c.AutoStop, Since: n.cfg.Clock().UTC()}
 	}
-	if err := n.layouts.NeedsLevel(layout.EffectsLevel, "a canary"); err != nil {
-		return err
-	}
 	return n.changeHub(ctx, hub, func(to peer.NodeID, cluster string) error {
 		old := n.layouts.Hub(hub).Canary
 		takesWork := func(w history.Worker) bool { return w.Go != nil && old.Has(w.Go) && !w.Go.Stopping }
@@ -197,20 +193,18 @@ func (n *Node) SetCanary(ctx context.Context, hub history.TaskHub, c history.Can
 // keptRunPages bounds the search of [Node.findKeptRun], which begins with the newest runs.
 const keptRunPages = 10
 
-// findKeptRun returns an open or failed run of edition 2 that a release has run, or "". With more, it has given up
-// before the oldest runs.
+// findKeptRun returns an open or failed run that a release has run and that stays with it, or "". With more, it has
+// given up before the oldest runs.
 func (n *Node) findKeptRun(ctx context.Context, hub history.TaskHub, release string) (_ history.InstanceID, more bool, _ error) {
 	unfinished := []history.Status{history.Pending, history.Running, history.Suspended, history.Failed}
 	q := InstancesQuery{Hub: hub, Filter: history.Filter{Release: release, Status: unfinished}, Limit: 100}
 	for range keptRunPages {
 		list, err := n.Instances(ctx, q)
-		if errors.Is(err, ErrNeedsUpgrade) { // so no run has edition 2
-			return "", false, nil
-		} else if err != nil {
+		if err != nil {
 			return "", false, fmt.Errorf("look for the runs of release %q: %w", release, err)
 		}
 		for _, in := range list.Instances {
-			if in.Edition >= 2 {
+			if (&partition.Record{Edition: in.Edition}).StaysWithRelease() {
 				return in.Ref.ID, false, nil
 			}
 		}
@@ -246,9 +240,6 @@ func (n *Node) Releases(ctx context.Context, hub history.TaskHub) (history.Relea
 }
 
 func (n *Node) releaseRuns(ctx context.Context, hub history.TaskHub, open int, since time.Time) ([]partition.ReleaseRuns, error) {
-	if err := n.layouts.NeedsLevel(layout.EffectsLevel, "a list of releases"); err != nil {
-		return nil, err
-	}
 	parts, err := n.listedPartitions()
 	if err != nil {
 		return nil, err

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -44,17 +43,13 @@ const (
 // ChangeSchedule changes a schedule, or creates one. who must have an ID. A repeated request changes nothing
 // more, and gets the same answer for ten minutes, unless another request has deleted the schedule.
 // Errors: [leader.ErrNotFound], [leader.ErrInvalid] with the reason, [leader.ErrExists] if [schedule.Create]
-// finds a schedule, [ErrNotTriggered], [ErrNeedsUpgrade], and those of [Node.Signal].
+// finds a schedule, [ErrNotTriggered], those of [Node.Signal].
 func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error) {
 	if err := n.router.AwaitLayout(ctx); err != nil {
 		return schedule.Answer{}, err
 	}
 	c.Request = who.ID
-	err := n.layouts.NeedsLevel(layout.ScheduleLevel, "a schedule")
-	if err == nil {
-		err = checkCommand(name, c)
-	}
-	if err != nil {
+	if err := checkCommand(name, c); err != nil {
 		return schedule.Answer{}, err
 	}
 	signal := leader.SignalRequest{
@@ -68,7 +63,7 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 	if creates := c.Action == schedule.Create || c.Action == schedule.Replace; !exists && !(creates && errors.Is(err, leader.ErrNotFound)) {
 		return schedule.Answer{}, err
 	}
-	if c.Spec, err = n.admitSpec(c, s); err != nil {
+	if c.Spec, err = admitSpec(c, s); err != nil {
 		return schedule.Answer{}, err
 	}
 	if c.Action == schedule.Backfill && c.DryRun {
@@ -104,25 +99,18 @@ func checkCommand(name string, c schedule.Command) error {
 }
 
 // admitSpec returns the spec of a command in a form that all nodes read alike. stored is the schedule so far.
-func (n *Node) admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, error) {
+func admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, error) {
 	if c.Action != schedule.Create && c.Action != schedule.Replace {
 		return c.Spec, nil
 	}
 	spec := *c.Spec
-	if err := n.checkScheduleQueue(&spec); err != nil {
+	if err := checkScheduleQueue(&spec); err != nil {
 		return nil, err
-	}
-	if spec.KeepLastResult {
-		if err := n.layouts.NeedsLevel(history.EditionLevel, "keeping the last result of a schedule"); err != nil {
-			return nil, err
-		}
 	}
 	if err := cron.CheckZone(spec.Zone); err != nil && spec.Zone != stored.Spec.Zone {
 		return nil, fmt.Errorf("%w: zone: %w", leader.ErrInvalid, err)
 	}
-	if spec.Cron = cron.Portable(spec.Cron); cron.NeedsRelease04(spec.Cron) {
-		return &spec, n.layouts.NeedsLevel(layout.RolloutLevel, "a cron expression with +")
-	}
+	spec.Cron = cron.Portable(spec.Cron)
 	return &spec, nil
 }
 
@@ -202,7 +190,7 @@ func (n *Node) readSchedule(ctx context.Context, hub history.TaskHub, name strin
 }
 
 func (n *Node) scheduledRuns() scheduled.Runs {
-	return scheduled.Runs{Read: n.readSchedule, Change: n.ChangeSchedule, Status: n.Status, AtLevel: n.layouts.AtLevel, Log: n.log}
+	return scheduled.Runs{Read: n.readSchedule, Change: n.ChangeSchedule, Status: n.Status, Log: n.log}
 }
 
 // reopening returns what the schedule of an instance says if that runs again under the ID as.

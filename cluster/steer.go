@@ -24,17 +24,10 @@ func (n *Node) Resume(ctx context.Context, req leader.ResumeRequest) error {
 	return err
 }
 
-// LetFail lets an instance fail that is parked instead. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.LetFail].
+// LetFail lets an instance fail that is parked instead. Errors: those of [leader.Leader.LetFail].
 func (n *Node) LetFail(ctx context.Context, req leader.LetFailRequest) error {
-	if err := n.canLetFail(ctx); err != nil {
-		return err
-	}
 	_, err := route.LetFail.Invoke(ctx, n.router, req)
 	return err
-}
-
-func (n *Node) canLetFail(ctx context.Context) error {
-	return n.awaitEffectsLevel(ctx, "letting a parked orchestration fail")
 }
 
 // RestartRequest starts an instance again, with its old input.
@@ -89,7 +82,7 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 }
 
 // RetryNow lets the next attempt of an activity begin now. It returns when that is committed.
-// Errors: [ErrNeedsUpgrade], and those of [leader.Leader.RetryNow].
+// Errors: those of [leader.Leader.RetryNow].
 func (n *Node) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {
 	if req.Activity.TaskID == history.NoID {
 		return n.retryHeld(ctx, req.Activity)
@@ -99,7 +92,7 @@ func (n *Node) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {
 }
 
 // Resolve ends a pending activity by hand. It returns when that is committed. Errors:
-// [ErrNeedsUpgrade], and those of [leader.Leader.Resolve].
+// those of [leader.Leader.Resolve].
 func (n *Node) Resolve(ctx context.Context, req leader.ResolveRequest) error {
 	_, err := route.Resolve.Invoke(ctx, n.router, req)
 	if ref := req.Activity.Instance; err == nil && ref.ID.IsEntity() { // the operations behind it get a try

@@ -36,16 +36,9 @@ const longestGrace = 365 * 24 * time.Hour
 func (c Config) stopGrace() time.Duration { return min(max(c.StopGrace, 0), longestGrace) }
 
 // WorkerStopGrace returns how long a stop waits for the activities of workers of the Durable Task protocol:
-// [Config].StopGrace, or the longest grace that a task hub gives a worker that has disconnected.
+// [Config].StopGrace, or the grace of a worker that has disconnected, if that is longer.
 func (n *Node) WorkerStopGrace() time.Duration {
-	grace := max(n.cfg.StopGrace, n.cfg.WorkerActivityGrace)
-	if l := n.layouts.Current(); l != nil {
-		grace = max(grace, n.pool.GraceUnder(l.OtherHubs))
-		for _, hub := range l.Hubs {
-			grace = max(grace, n.pool.GraceUnder(hub))
-		}
-	}
-	return min(grace, longestGrace)
+	return min(max(n.cfg.StopGrace, n.pool.Grace()), longestGrace)
 }
 
 // PrepareStop begins a graceful stop while the node still serves clients. The node takes no new attempts, tells
@@ -107,7 +100,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	var holding sync.WaitGroup
 	for _, l := range n.replicas.Leaders() { // which no other node has taken
-		holding.Go(func() { l.HoldAtMostOnce(ctx) })
+		holding.Go(func() { l.HoldAttempts(ctx) })
 	}
 	holding.Wait()
 	if ctx.Err() == nil {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -46,11 +45,7 @@ func (n *Node) codeCost(ctx context.Context, node string, only []function, searc
 // inUse reports whether an instance of any task hub needs a built-in function now.
 func (n *Node) inUse(ctx context.Context, f function) (bool, error) {
 	if strings.HasPrefix(f.name, jobs.Orchestration.Name()) { // a job needs its activities, too
-		used, err := n.inUseBy(ctx, jobs.Hub, function{"orchestration", jobs.Orchestration.Name()})
-		if errors.Is(err, ErrNeedsUpgrade) {
-			return false, nil // no job can have been started
-		}
-		return used, err
+		return n.inUseBy(ctx, jobs.Hub, function{"orchestration", jobs.Orchestration.Name()})
 	}
 	counts, err := n.router.CountHubs(ctx, n.layouts.Current(), "")
 	if err != nil {

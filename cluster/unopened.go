@@ -51,10 +51,10 @@ func (n *Node) handleUnopened(_ context.Context, from peer.NodeID, body []byte) 
 	if err := json.Unmarshal(body, &report); err != nil {
 		return nil, fmt.Errorf("decode report of damage: %w", err)
 	}
-	if !n.layouts.AtLevel(history.EditionLevel) {
+	l := n.layouts.Newest()
+	if l == nil {
 		return nil, rpc.ErrNotReady
 	}
-	l := n.layouts.Current()
 	if report.Cluster != l.Cluster {
 		return nil, fmt.Errorf("this node %w", ErrOtherCluster)
 	}

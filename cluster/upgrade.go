@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -25,6 +26,37 @@ const (
 	upgradePatience = 10 * time.Second
 )
 
+// levelAlone returns the format level that a node without peers takes when it starts.
+func (c Config) levelAlone() int {
+	if c.UpgradeAfter < 0 {
+		return layout.OldestLevel
+	}
+	return c.FormatLevel
+}
+
+// raiseDirectory raises the directory of an older release to [layout.OldestLevel], before its stores are opened. The
+// node meets its peers first: if they are too old and it refuses to start, the old program can go on.
+func (n *Node) raiseDirectory(startMembers func() error) error {
+	record := n.data.Record()
+	if !record.Outdated() {
+		return nil
+	}
+	if record.Layout != nil {
+		n.revoked.Store(&record.Layout.Revoked)
+		n.expect(record.Layout)
+	} else {
+		n.expect(record.Bootstrap.Layout)
+	}
+	if err := startMembers(); err != nil {
+		return err
+	}
+	if err := n.data.TryUpdate(func(r *local.Record) { r.Format = layout.OldestLevel }); err != nil {
+		return err
+	}
+	n.log.Info("raised the format level of the data directory; releases that do not know it cannot open it", "from", record.Format, "level", layout.OldestLevel)
+	return nil
+}
+
 // UpgradeCluster raises the format level of the cluster to the newest that all nodes know, and
 // returns it. If no node knows a newer one, it returns the present level.
 // Errors: ErrUpgradeRefused, ErrUnavailable.
@@ -39,7 +71,6 @@ func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 	case len(d.UpgradeWaitsFor) > 0:
 		return 0, fmt.Errorf("%w: the cluster has format level %d, and not all nodes support level %d: %s; start them with the newer release, or remove them", ErrUpgradeRefused, d.FormatLevel, d.NextFormatLevel, strings.Join(d.UpgradeWaitsFor, ", "))
 	}
-	// One level at a time: a leader of an older release can do no more.
 	for level := d.FormatLevel + 1; level <= d.NextFormatLevel; level++ {
 		err := n.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return n.askToRaise(ctx, to, d.ClusterID, level) })
 		if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -56,7 +55,7 @@ func (n *Node) rewindPreviews(ctx context.Context, hub history.TaskHub) func(his
 		ctx, cancel := context.WithDeadline(ctx, deadline())
 		defer cancel()
 		p, err := n.Preview(ctx, leader.InstanceRef{Hub: hub, ID: id}, c)
-		if errors.Is(err, ErrNeedsUpgrade) || errors.Is(err, leader.ErrNotFound) {
+		if errors.Is(err, leader.ErrNotFound) {
 			return history.Preview{Refusal: err.Error()}, nil
 		}
 		return p, err
@@ -113,11 +112,7 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	name, _ := ref.ID.Entity()
 	causes = n.causesWithDrains(history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}, causes)
 	if e.LockedBy != "" {
-		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
-		if n.layouts.Current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
-			locked.Task = &e.Section
-		}
-		causes = append(causes, locked)
+		causes = append(causes, history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy), Task: &e.Section})
 	}
 	if e.Backlog > 0 {
 		causes = append(causes, history.Cause{Kind: history.WaitsForTurn, Reason: fmt.Sprintf("a backlog of %d", e.Backlog)})
@@ -149,8 +144,7 @@ const (
 	maxCodecWaitBytes = 2 << 10
 )
 
-// codecWait asks the node or the worker of a running attempt; see [why.Facts]. An error means that it is not known:
-// hosts of release 0.4 refuse the call.
+// codecWait asks the node or the worker of a running attempt; see [why.Facts]. An error means that it is not known.
 func (n *Node) codecWait(ctx context.Context, ref leader.InstanceRef, c history.Cause, w *history.Worker) string {
 	ctx, cancel := context.WithTimeout(ctx, codecWaitPatience)
 	defer cancel()

@@ -30,9 +30,6 @@ func (n *Node) withdraw(ctx context.Context, hub history.TaskHub, release string
 	if err := (history.Canary{Release: release}).Check(); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := n.layouts.NeedsLevel(history.EditionLevel, "the withdrawal of a release"); err != nil {
-		return err
-	}
 	name := history.ReleaseName(release)
 	if meant := fleet.Meant(name, n.connectedReleases(hub)); meant != "" && !undo && !n.isWithdrawn(hub, name) {
 		return fmt.Errorf("%w: no worker of release %q is connected; did you mean %q?", leader.ErrInvalid, release, meant)

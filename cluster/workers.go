@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -21,9 +20,6 @@ import (
 func (n *Node) ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error {
 	if n.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
-	}
-	if err := n.layouts.NeedsLevel(layout.WorkerLevel, "a worker"); err != nil {
-		return err
 	}
 	return n.pool.Connect(ctx, hello, send)
 }
@@ -59,7 +55,6 @@ func (n *Node) prepareWorkers() {
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
 		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoSides: n.gateway.Sides, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
-		Hub: n.layouts.Hub, TellsSilence: func() bool { return n.layouts.Current().FormatLevel >= layout.EffectsLevel },
 		TakeResult: func(r leader.ActivityResult) bool { return n.runner.TakeResult(r) },
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {
@@ -130,7 +125,7 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			switch {
 			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
 				c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", "no connected worker runs it, and no node binds it"
-			case c.OnWorker && c.State == history.ActivityRunning && n.pool.HasWitnesses(hub) && c.Node != string(n.self) && n.members.Gone(peer.NodeID(c.Node)):
+			case c.OnWorker && c.State == history.ActivityRunning && n.pool.HasWitnesses() && c.Node != string(n.self) && n.members.Gone(peer.NodeID(c.Node)):
 				c.Code, c.Subject = string(reason.WorkerLostNode), c.Node
 				c.Reason = fmt.Sprintf("node %s of its worker is gone; without an answer, it is queued again within %v, unless it still sends heartbeats", c.Node, n.pool.LongestGrace())
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):

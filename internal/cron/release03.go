@@ -60,9 +60,6 @@ func Misread(text string) bool {
 	return errThen == nil && errNow == nil && !then.Equal(now)
 }
 
-// NeedsRelease04 reports whether no spelling lets release 0.3 read a valid expression.
-func NeedsRelease04(text string) bool { return strings.Contains(text, "+") }
-
 func (f field) readsAsSunday(e entry) bool {
 	return f == weekday && e.form != span && e.text[0] == '0' && e.first%7 != 0
 }

@@ -94,7 +94,7 @@ func checkRelease03(t *testing.T, r *rand.Rand, text string) {
 	if old := parse03(text); old != nil {
 		same(old, AsRelease03(text))
 	}
-	if _, err := Parse(text); err == nil && !NeedsRelease04(text) {
+	if _, err := Parse(text); err == nil && !strings.Contains(text, "+") {
 		stored := Portable(text)
 		same(parse03(stored), text)
 		if Portable(stored) != stored || AsRelease03(stored) != stored {

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Group begins the keys of all journals. No replica has it, so release 0.4 deletes them when it starts.
+// Group begins the keys of all journals. No replica has it.
 const Group = ^uint32(0) - 3
 
 // A key has [Group], a kind and the replica's group. Another form of a row needs another kind.

@@ -21,8 +21,6 @@ func (l *Layout) WithDrain(name peer.NodeID) (*Layout, error) {
 		return l, nil
 	case !known:
 		return nil, fmt.Errorf("the cluster has no node %q", name)
-	case l.FormatLevel < RolloutLevel:
-		return nil, fmt.Errorf("the cluster has format level %d, and a drain needs level %d", l.FormatLevel, RolloutLevel)
 	case len(l.Drained)+1 == len(l.Nodes):
 		return nil, fmt.Errorf("%s is the last node that takes work", name)
 	}

@@ -36,12 +36,10 @@ func TestDrainIsOnlyAMark(t *testing.T) {
 
 func TestDrainIsRefused(t *testing.T) {
 	l := drained(t, New("c", []Node{{Name: "a"}, {Name: "b"}}, 2), "a")
-	old := New("c", l.Nodes, 2)
-	old.FormatLevel = RolloutLevel - 1
 	for want, c := range map[string]struct {
 		layout *Layout
 		node   peer.NodeID
-	}{"last node": {l, "b"}, "no node": {l, "x"}, "needs level 5": {old, "a"}} {
+	}{"last node": {l, "b"}, "no node": {l, "x"}} {
 		if _, err := c.layout.WithDrain(c.node); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

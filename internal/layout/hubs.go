@@ -23,12 +23,12 @@ var ErrHubDeleted = errors.New("the task hub is being deleted")
 type Settings struct {
 	// Hubs are task hubs with settings of their own, OtherHubs the settings of all others.
 	Hubs      map[history.TaskHub]history.HubSettings `json:",omitempty"`
-	OtherHubs history.HubSettings                     `json:",omitzero"`
-	// Revoked are the certificates that all nodes refuse. It needs [EffectsLevel].
+	OtherHubs history.HubSettings
+	// Revoked are the certificates that all nodes refuse.
 	Revoked certs.Revoked `json:",omitzero"`
-	// Canaries stand apart, so that a task hub with one can still have the settings of all others. They need [EffectsLevel].
+	// Canaries stand apart, so that a task hub with one can still have the settings of all others.
 	Canaries map[history.TaskHub]history.Canary `json:",omitempty"`
-	// Withdrawn has the releases whose Go workers get no work, the newest last. It needs [history.EditionLevel].
+	// Withdrawn has the releases whose Go workers get no work, the newest last.
 	Withdrawn map[history.TaskHub][]string `json:",omitempty"`
 	// Moved has those of them whose runs other releases may take.
 	Moved map[history.TaskHub][]string `json:",omitempty"`

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 
@@ -15,5 +16,16 @@ func TestSingleSettingOfDeletedHub(t *testing.T) {
 	}
 	if _, err := l.WithHub("h", &history.HubSettings{Archive: "/a"}, history.HubArchive); !errors.Is(err, ErrHubDeleted) {
 		t.Errorf("got %v, want %v", err, ErrHubDeleted)
+	}
+}
+
+// A node of release 0.6 protects the runs of a task hub only if its stored settings say so.
+func TestEachStoredHubAsksForProtections(t *testing.T) {
+	l, err := New("c", []Node{{Name: "a"}}, 1).WithHub("h", &history.HubSettings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored := l.Encode(); bytes.Count(stored, []byte(`"edition":2`)) != 2 {
+		t.Errorf("want it for h and for all others: %s", stored)
 	}
 }

@@ -42,21 +42,20 @@ type Layout struct {
 	// Removed are nodes that a person has removed, the latest last. They may not come back
 	// with their old data.
 	Removed []peer.NodeID `json:",omitempty"`
-	// Drained are nodes that get no new work, by name. They keep their replicas. It needs [RolloutLevel].
+	// Drained are nodes that get no new work, by name. They keep their replicas.
 	Drained []peer.NodeID `json:",omitempty"`
 	// Replace has the last order for each node to replace its replicas. An order is the version of the layout that
-	// added it. It stays, and the node remembers that it has followed it. It needs [history.EditionLevel].
+	// added it. It stays, and the node remembers that it has followed it.
 	Replace map[peer.NodeID]uint64 `json:",omitempty"`
 	// Recovered counts the recoveries of the system group.
 	Recovered uint64 `json:",omitempty"`
-	// LastBackup is when the last backup was completed. It is only shown, so it is written at any format
-	// level: nothing breaks if an older leader drops it.
+	// LastBackup is when the last backup was completed.
 	LastBackup time.Time `json:",omitzero"`
-	// Restored is when the cluster was restored from a backup, unless the old one was frozen. It needs [history.EditionLevel].
+	// Restored is when the cluster was restored from a backup, unless the old one was frozen.
 	Restored time.Time `json:",omitzero"`
-	// Paused is set from a restore with a pause until somebody resumes the cluster. It needs [RolloutLevel].
+	// Paused is set from a restore with a pause until somebody resumes the cluster.
 	Paused bool `json:",omitempty"`
-	// Freeze says whether the cluster stands still. It needs [RolloutLevel].
+	// Freeze says whether the cluster stands still.
 	Freeze freeze.State `json:",omitzero"`
 	Settings
 	// System is where the replicas of the system group shall be.
@@ -206,10 +205,8 @@ func (l *Layout) AfterRecovery(known *Layout, generation uint64) *Layout {
 	}
 	next.Version += recoveredVersions
 	next.Recovered = generation
-	next.Replace = nil                    // an open order may be for the node that has survived
-	if next.FormatLevel >= RolloutLevel { // partitions may have the freeze of a layout that was lost
-		next.Freeze.Since = next.Version
-	}
+	next.Replace = nil               // an open order may be for the node that has survived
+	next.Freeze.Since = next.Version // partitions may have the freeze of a layout that was lost
 	return &next
 }
 

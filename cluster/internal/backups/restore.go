@@ -31,7 +31,7 @@ import (
 type CutSettings struct {
 	layout.Settings
 	Frozen bool `json:",omitempty"`
-	// EntityReleases says which releases of entities are older than others. From format level 6.
+	// EntityReleases says which releases of entities are older than others. Backups below format level 6 lack it.
 	EntityReleases []byte `json:",omitempty"`
 }
 
@@ -130,9 +130,7 @@ func (r *restore) plan() (err error) {
 		r.old, r.layout = r.layout, layout.New(r.layout.Cluster, r.layout.Nodes, r.Partitions)
 		r.layout.FormatLevel = r.old.FormatLevel
 	}
-	if r.Paused {
-		r.layout.Paused, r.layout.FormatLevel = true, max(r.layout.FormatLevel, layout.RolloutLevel)
-	}
+	r.layout.Paused = r.Paused
 	if len(r.source.Settings) == 0 { // before release 0.2
 		return nil
 	}
@@ -144,7 +142,7 @@ func (r *restore) plan() (err error) {
 	if settings.Revoked.Bans(r.Name) {
 		return fmt.Errorf("%w: node %s was removed and revoked before this backup; choose another name", local.ErrConfig, r.Name)
 	}
-	if !r.seamless && r.layout.FormatLevel >= history.EditionLevel {
+	if !r.seamless {
 		r.layout.Restored = r.Now().UTC()
 	}
 	r.releases = settings.EntityReleases

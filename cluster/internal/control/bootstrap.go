@@ -41,19 +41,17 @@ const (
 
 // Bootstrap creates a new cluster together with other nodes.
 type Bootstrap struct {
-	self        peer.NodeID
-	log         *slog.Logger
-	known       int // the newest format level that this program knows
-	expect      int // how many nodes create the cluster; 0: this node only joins
-	partitions  int
-	recommended bool
-	hubEdition  int
-	data        *local.DataDir
-	rpc         *rpc.Endpoint
-	host        *raftlog.Host
-	members     *local.Members
-	layouts     *local.Layouts
-	replicas    *local.Replicas
+	self       peer.NodeID
+	log        *slog.Logger
+	known      int // the newest format level that this program knows
+	expect     int // how many nodes create the cluster; 0: this node only joins
+	partitions int
+	data       *local.DataDir
+	rpc        *rpc.Endpoint
+	host       *raftlog.Host
+	members    *local.Members
+	layouts    *local.Layouts
+	replicas   *local.Replicas
 	// These are [Config].Unanswered and [Config].PartlyAnswered.
 	unanswered, partlyAnswered func() []string
 	// announce tells the others that this node belongs to a cluster now.
@@ -144,20 +142,12 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	if level == 0 {
 		return false, nil // this node has just heard of another one
 	}
-	if b.hubEdition != 0 && level < history.EditionLevel {
-		return false, fmt.Errorf("edition %d needs format level %d, but a node knows only level %d; upgrade it, or remove the setting edition",
-			b.hubEdition, history.EditionLevel, level)
-	}
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	first := layout.New(hex.EncodeToString(id[:]), nodes, cmp.Or(b.partitions, DefaultPartitions(len(nodes))))
 	first.FormatLevel = level
 	first = withZones(first, b.members)
-	if level >= layout.ManagementLevel { // a cluster that is upgraded to it keeps everything
-		first.OtherHubs = history.DefaultHubSettings()
-		first.OtherHubs.ParkNondeterministic = b.recommended && level >= layout.EffectsLevel
-		first.OtherHubs.Edition = b.hubEdition
-	}
+	first.OtherHubs = history.DefaultHubSettings()
 	p := &local.Proposal{Proposer: b.self, Layout: first}
 	return true, b.data.Update(func(r *local.Record) { r.Bootstrap = p })
 }
@@ -214,7 +204,7 @@ func (b *Bootstrap) Telling() bool {
 func (b *Bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 	var missing []error
 	for _, node := range p.Layout.Nodes {
-		if l := b.layouts.Current(); node.Name == b.self || l != nil && l.HasRemoved(node.Name) {
+		if l := b.layouts.Newest(); node.Name == b.self || l != nil && l.HasRemoved(node.Name) {
 			continue
 		}
 		err := rpc.ErrNotHere

@@ -22,8 +22,6 @@ type Config struct {
 	FormatLevel     int              // the newest that this program knows
 	BootstrapExpect int              // how many nodes create the cluster; 0: this node only joins
 	Partitions      int              // of a new cluster; 0: [DefaultPartitions]
-	Recommended     bool             // a new cluster gets the safe settings for task hubs
-	HubEdition      int              // of the task hubs of a new cluster
 	UpgradeAfter    time.Duration    // for how long all nodes must know a level; negative: only on request
 	Clock           func() time.Time // the wall clock
 
@@ -75,7 +73,7 @@ func New(cfg Config) *Control {
 	c.Bootstrap = &Bootstrap{
 		self: cfg.Self, log: cfg.Log, known: cfg.FormatLevel, expect: cfg.BootstrapExpect, partitions: cfg.Partitions, data: cfg.Data, rpc: cfg.RPC, host: cfg.Host,
 		members: cfg.Members, layouts: cfg.Layouts, replicas: cfg.Replicas, announce: cfg.Announce,
-		unanswered: cfg.Unanswered, partlyAnswered: cfg.PartlyAnswered, recommended: cfg.Recommended, hubEdition: cfg.HubEdition,
+		unanswered: cfg.Unanswered, partlyAnswered: cfg.PartlyAnswered,
 	}
 	c.Joiner = &Joiner{
 		self: cfg.Self, log: cfg.Log, known: cfg.FormatLevel, data: cfg.Data, rpc: cfg.RPC, members: cfg.Members, layouts: cfg.Layouts, router: cfg.Router,
@@ -92,7 +90,7 @@ func New(cfg Config) *Control {
 	c.Fitness = &Fitness{
 		isolated: cfg.Isolated,
 		self:     cfg.Self, log: cfg.Log, rpc: cfg.RPC, members: cfg.Members, replicas: cfg.Replicas, relay: cfg.Relay, clocks: c.Clocks, disk: cfg.Disk,
-		host: cfg.Host, layouts: cfg.Layouts, failed: make(map[uint32]failedLead),
+		host: cfg.Host, layouts: cfg.Layouts, changed: cfg.Changed, failed: make(map[uint32]failedLead),
 	}
 	return c
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
-// A drained node is a mark in the layout. Nodes of release 0.3 do not know this request.
+// A drained node is a mark in the layout.
 const methodDrain = peer.Method("cluster/drain")
 
 // drainRequest asks the leader of the system group to set or clear the mark.

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -43,7 +42,7 @@ const (
 
 // Fitness knows what this node should not lead, and gives it away:
 //   - everything, while its disk is slow or has a damaged file;
-//   - all partitions, while its clock is wrong;
+//   - all partitions, while its clock is wrong, and until the format level has risen (see [local.Layouts]);
 //   - for a while, a group that it has failed to lead;
 //   - groups with a replica on a node that this one cannot connect to. A node that reaches all
 //     replicas leaves none behind.
@@ -61,6 +60,7 @@ type Fitness struct {
 	clocks   *Clocks
 	disk     *DiskSpeed
 	host     *raftlog.Host
+	changed  *local.Broadcast
 	isolated func() bool
 
 	mu     sync.Mutex // guards failed
@@ -108,6 +108,9 @@ func (f *Fitness) hindrance(g uint32) string {
 	if text := f.disk.Problem(); text != "" && !f.finishesCopy(g) {
 		return text
 	}
+	if f.lacksLayout(g) {
+		return "it has no layout with which it can work"
+	}
 	if g != layout.SystemGroup && f.clocks.State().Wrong {
 		return "its clock is wrong"
 	}
@@ -120,6 +123,11 @@ func (f *Fitness) hindrance(g uint32) string {
 		}
 	}
 	return f.failure(g)
+}
+
+// lacksLayout reports whether this node must not lead a group yet, even if no other node can.
+func (f *Fitness) lacksLayout(g uint32) bool {
+	return g != layout.SystemGroup && f.layouts.Current() == nil
 }
 
 // failure says how this node has failed to lead a group; "" if it may try again.
@@ -241,14 +249,18 @@ func (f *Fitness) offer(ctx context.Context, group *raftlog.Group, otherwise str
 	return false
 }
 
-// await returns at the begin of a leadership. After a failure it first offers the group to others,
-// and this node leads again only after a pause. It returns false if the leadership is over.
+// await returns at the begin of a leadership. After a failure, or without a layout, it first offers the group to
+// others. This node leads only after a pause, and with a layout. It returns false if the leadership is over.
 func (f *Fitness) await(ctx context.Context, group *raftlog.Group) bool {
+	g := uint32(group.ID())
 	f.mu.Lock()
-	last := f.failed[uint32(group.ID())]
+	last := f.failed[g]
 	f.mu.Unlock()
 	for ctx.Err() == nil {
-		rest := time.Until(last.at.Add(min(last.pause, maxLonelyPause)))
+		changed, rest := f.changed.Wait(), offerPause
+		if !f.lacksLayout(g) {
+			changed, rest = nil, time.Until(last.at.Add(min(last.pause, maxLonelyPause)))
+		}
 		if rest <= 0 {
 			return true
 		}
@@ -256,7 +268,11 @@ func (f *Fitness) await(ctx context.Context, group *raftlog.Group) bool {
 			<-ctx.Done() // a moment later
 			break
 		}
-		chans.Sleep(ctx, min(rest, offerPause))
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(min(rest, offerPause)):
+		}
 	}
 	return false
 }

@@ -29,12 +29,12 @@ type joinRequest struct {
 	Cluster string
 	// Forwarded is set if another node passed the request on.
 	Forwarded bool
-	// FormatLevel is the newest format level that the node knows. Release 0.0 does not say it.
+	// FormatLevel is the newest format level that the node knows.
 	FormatLevel int    `json:",omitempty"`
 	Zone        string `json:",omitempty"`
 }
 
-// layoutRequest asks for the newest layout. Release 0.0 sends an empty body.
+// layoutRequest asks for the newest layout.
 type layoutRequest struct{ FormatLevel int }
 
 // Joiner makes this node a member of a cluster, and learns newer layouts from the others.
@@ -53,6 +53,9 @@ type Joiner struct {
 	describe  func() gossip.Member
 	neededBy  func(context.Context) ([]uint32, error)
 	removed   bool // the log says that this node was removed
+	// levelRefusal is why the format level did not rise when this node last asked. It does not ask before askAgain.
+	levelRefusal error
+	askAgain     time.Time
 }
 
 // Step does what this node can do now to belong to a cluster and to know its layout. settled
@@ -61,7 +64,7 @@ func (j *Joiner) Step(ctx context.Context) (settled bool, err error) {
 	if j.data.Record().Cluster == "" {
 		return false, j.findCluster(ctx)
 	}
-	l := j.layouts.Current()
+	l := j.layouts.Newest()
 	if l == nil {
 		return false, nil // the record has the cluster; this process learns the layout next
 	}
@@ -73,7 +76,7 @@ func (j *Joiner) Step(ctx context.Context) (settled bool, err error) {
 			if err := j.FetchLayout(ctx, m.Name); err != nil {
 				return false, err
 			}
-			l = j.layouts.Current()
+			l = j.layouts.Newest()
 		}
 	}
 	if l.HasRemoved(j.self) {
@@ -81,6 +84,9 @@ func (j *Joiner) Step(ctx context.Context) (settled bool, err error) {
 	}
 	if mine, ok := l.Node(j.self); !ok || mine != local.LayoutNode(j.describe()) {
 		return false, j.joinCluster(ctx, l.Cluster)
+	}
+	if j.layouts.Current() == nil && l.FormatLevel < layout.OldestLevel {
+		return false, errors.Join(untold, j.askForOldestLevel(ctx, l))
 	}
 	return untold == nil && j.members.AllInformed(), untold
 }
@@ -211,7 +217,7 @@ func (j *Joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 			if l.Revoked.Bans(string(req.Node.Name)) {
 				return l // a node that does not know it yet has passed the request on
 			}
-			next := withJoined(l, req, j.members)
+			next := withJoined(l, req)
 			if _, known := l.Node(req.Node.Name); !known {
 				next = next.WithAway(j.system.away(next, awayAtJoin))
 			}
@@ -245,10 +251,8 @@ func (j *Joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]
 		return nil, rpc.ErrNotReady
 	}
 	var req layoutRequest
-	if len(body) > 0 {
-		if err := json.Unmarshal(body, &req); err != nil {
-			return nil, fmt.Errorf("decode request for the layout: %w", err)
-		}
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, fmt.Errorf("decode request for the layout: %w", err)
 	}
 	if err := checkCaller(l, req.FormatLevel); err != nil {
 		return nil, err
@@ -257,10 +261,9 @@ func (j *Joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]
 }
 
 // checkCaller returns an error if the program of another node does not know the format level of
-// the layout. The error ends that node. Release 0.0 would ignore it and continue with its old
-// layout, unless it is an ErrOtherCluster.
-func checkCaller(l *layout.Layout, named int) error {
-	if err := l.CheckLevel(layout.LevelOf(named)); err != nil {
+// the layout. The error ends that node. Between nodes, it travels as an ErrOtherCluster.
+func checkCaller(l *layout.Layout, known int) error {
+	if err := l.CheckLevel(known); err != nil {
 		return local.Mark(err, layout.ErrOtherCluster)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -118,9 +119,9 @@ func (s *System) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
 }
 
 // begin returns the layout with which a leadership begins. It commits one if the group is
-// new, or was recovered.
+// new, was recovered, or has the layout of an older release.
 func (s *System) begin(ctx context.Context, log *raftlog.Leadership, generation uint64) (*layout.Layout, error) {
-	current, err := readLayout(log.State(), s.known)
+	current, stored, err := readLayout(log.State(), s.known)
 	if err != nil {
 		return nil, err
 	}
@@ -132,16 +133,27 @@ func (s *System) begin(ctx context.Context, log *raftlog.Leadership, generation 
 		if err := commitLayout(ctx, log, p.Layout); err != nil {
 			return nil, err
 		}
-		current = p.Layout
+		current, stored = p.Layout, p.Layout.Encode()
 	}
-	next := current.AfterRecovery(s.layouts.Current(), generation)
+	recovered := current.AfterRecovery(s.layouts.Newest(), generation)
+	next := recovered.WithFormatLevel(s.layouts.DueLevel(recovered))
 	if next == current {
-		return current, nil
+		if bytes.Equal(stored, current.Encode()) {
+			return current, nil
+		}
+		// Nodes of the previous release protect the runs of all task hubs once they learn the form of this one.
+		next = new(*current)
+		next.Version++
 	}
 	if err := commitLayout(ctx, log, next); err != nil {
 		return nil, err
 	}
-	s.log.Warn("the system group was recovered; it continues with the newest layout that this node knows", "from", current.Version, "version", next.Version)
+	if recovered != current {
+		s.log.Warn("the system group was recovered; it continues with the newest layout that this node knows", "from", current.Version, "version", next.Version)
+	}
+	if next.FormatLevel > recovered.FormatLevel {
+		s.log.Info("raised the format level of the cluster; releases that do not know it cannot run it", "from", recovered.FormatLevel, "level", next.FormatLevel)
+	}
 	return next, nil
 }
 
@@ -186,16 +198,18 @@ func (s *System) Change(ctx context.Context, with func(*layout.Layout) *layout.L
 	}
 }
 
-func readLayout(state pebble.Reader, known int) (*layout.Layout, error) {
+// readLayout returns the layout of the system group, and its stored form; nil if the group is new.
+func readLayout(state pebble.Reader, known int) (_ *layout.Layout, stored []byte, _ error) {
 	value, closer, err := state.Get(LayoutKey)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read layout: %w", err)
+		return nil, nil, fmt.Errorf("read layout: %w", err)
 	}
-	l, err := layout.Decode(slices.Clone(value), known)
-	return l, errors.Join(err, closer.Close())
+	stored = slices.Clone(value)
+	l, err := layout.Decode(stored, known)
+	return l, stored, errors.Join(err, closer.Close())
 }
 
 // commitLayout writes the layout and waits until this replica has applied it.

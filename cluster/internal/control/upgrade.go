@@ -21,6 +21,9 @@ import (
 // support the next level: from then on its data directory refuses older programs. Only then does
 // the layout change, and leaders may write the new forms. So no node can come back as a program
 // that does not understand what the others have written.
+//
+// The rise to [layout.OldestLevel] needs no promises, because this program talks only to nodes that know that level.
+// So a dead node does not delay it. See [System.begin] and [Joiner.askForOldestLevel].
 const (
 	methodUpgrade = peer.Method("cluster/upgrade")
 	methodPromise = peer.Method("cluster/promise-level")
@@ -31,12 +34,43 @@ const (
 type levelRequest struct {
 	Cluster     string
 	FormatLevel int
-	// Raised says that the sender's layout has the level. Release 0.4 ignores it, and only promises again.
+	// Raised says that the sender's layout has the level.
 	Raised bool `json:",omitempty"`
 }
 
 // upgradeRetryPause is the pause after the cluster could not raise its level by itself.
 const upgradeRetryPause = time.Minute
+
+// The pace at which a node asks a leader of the previous release for [layout.OldestLevel].
+const (
+	oldestLevelPatience = 10 * time.Second
+	oldestLevelPause    = 2 * time.Second // after a refusal
+)
+
+// askForOldestLevel asks for one more level of a layout that is below [layout.OldestLevel]. A leader of the system group
+// that runs the previous release does not raise it by itself, and needs the promises of all nodes. Until then, the
+// nodes of that release serve as before, and this one does not.
+func (j *Joiner) askForOldestLevel(ctx context.Context, l *layout.Layout) error {
+	if time.Now().Before(j.askAgain) {
+		return j.levelRefusal
+	}
+	ctx, cancel := context.WithTimeout(ctx, oldestLevelPatience)
+	defer cancel()
+	for _, m := range j.members.Others() {
+		if m.Cluster != l.Cluster || m.FormatLevel != layout.OldestLevel {
+			continue
+		}
+		_, err := j.rpc.Call(ctx, m.Name, methodUpgrade, route.MustJSON(levelRequest{Cluster: l.Cluster, FormatLevel: l.FormatLevel + 1}))
+		if err == nil {
+			return j.FetchLayout(ctx, m.Name)
+		}
+		if j.levelRefusal = fmt.Errorf("ask %s for format level %d: %w", m.Name, l.FormatLevel+1, err); !errors.Is(err, rpc.ErrNotHere) {
+			break
+		}
+	}
+	j.askAgain = time.Now().Add(oldestLevelPause)
+	return j.levelRefusal
+}
 
 // AskToRaise asks the leader of the system group to raise the format level by one, to level.
 func (c *Control) AskToRaise(ctx context.Context, to peer.NodeID, cluster string, level int) error {

@@ -8,29 +8,31 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/layout"
 )
 
 const (
-	older = 1
-	newer = 2
+	older = layout.OldestLevel
+	newer = layout.FormatLevel
 )
 
-// TestLayoutForRelease00: this release sends no format level, and ends only for ErrOtherCluster.
-func TestLayoutForRelease00(t *testing.T) {
+// TestLayoutForThePreviousRelease: an ErrOtherCluster ends a node that does not know the level.
+func TestLayoutForThePreviousRelease(t *testing.T) {
 	l := layout.New("x", []layout.Node{{Name: "a"}}, 1)
 	data, err := local.OpenDataDir(vfs.NewMem(), "/data", "a", false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := &Joiner{layouts: local.NewLayouts(data)}
+	j := &Joiner{layouts: local.NewLayouts(data, older)}
 	j.layouts.OnChange = func() {}
 	j.layouts.Learn(l)
-	if _, err := j.handleLayout(t.Context(), "b", nil); !errors.Is(err, layout.ErrOtherCluster) {
+	request := route.MustJSON(layoutRequest{older})
+	if _, err := j.handleLayout(t.Context(), "b", request); !errors.Is(err, layout.ErrOtherCluster) {
 		t.Errorf("at level %d: %v", l.FormatLevel, err)
 	}
 	l.FormatLevel = older
-	if _, err := j.handleLayout(t.Context(), "b", nil); err != nil {
+	if _, err := j.handleLayout(t.Context(), "b", request); err != nil {
 		t.Errorf("at level %d: %v", l.FormatLevel, err)
 	}
 }

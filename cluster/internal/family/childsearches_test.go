@@ -71,10 +71,7 @@ func TestManyParentsDoNotReadALargeHub(t *testing.T) {
 		wanted[id] = history.Period{}
 		children = append(children, &leader.Instance{Parent: &history.ParentInstance{Instance: id}})
 	}
-	for _, c := range []struct {
-		indexed      bool
-		pages, reads int
-	}{{true, 2, 2}, {true, 1000, 2 + parents}, {false, 1000, 1000}} {
+	for _, c := range []struct{ pages, reads int }{{2, 2}, {1000, 2 + parents}} {
 		reads := 0
 		ts := Trees{List: func(_ context.Context, _ history.TaskHub, f history.Filter, cursor string) (p Page, _ error) {
 			reads++
@@ -88,7 +85,7 @@ func TestManyParentsDoNotReadALargeHub(t *testing.T) {
 			}
 			return p, nil
 		}}
-		found, err := ts.listChildren(t.Context(), "hub", wanted, c.indexed)
+		found, err := ts.findChildren(t.Context(), "hub", wanted)
 		if err != nil || reads != c.reads {
 			t.Errorf("%+v: %d reads, %v", c, reads, err)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -41,8 +40,6 @@ type member struct {
 	parent history.InstanceID // empty for the root
 	// awaited says that all instances above this one run and wait for it.
 	awaited bool
-	// began is when the instance was started, or its present execution if that is known.
-	began time.Time
 }
 
 const (
@@ -117,7 +114,7 @@ func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, 
 	status := leader.StatusRequest{Instance: m.ref, Run: leader.Run(m.first)}
 	in, err := d.trees.Status(ctx, status)
 	if err != nil && UnlessGone(err) == nil && m.parent != "" && d.ends {
-		if err := d.trees.awaitStarts(ctx, leader.InstanceRef{Hub: m.ref.Hub, ID: m.parent}, m.began); err != nil {
+		if err := d.trees.awaitStarts(ctx, leader.InstanceRef{Hub: m.ref.Hub, ID: m.parent}); err != nil {
 			return false, err
 		}
 		in, err = d.trees.Status(ctx, status)
@@ -125,7 +122,7 @@ func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, 
 	if err != nil {
 		return false, err
 	}
-	m.created, m.began = in.Created, in.Updated
+	m.created = in.Created
 	switch {
 	case in.Status.Ended():
 		m.awaited = false
@@ -138,7 +135,7 @@ func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, 
 	}
 	d.mu.Lock()
 	for _, r := range in.Restarts { // their histories are gone
-		d.unclear = append(d.unclear, member{lineage: lineage{m.ref, r.First, r.Last, r.Created}, began: in.Created})
+		d.unclear = append(d.unclear, member{lineage: lineage{m.ref, r.First, r.Last, r.Created}})
 	}
 	d.mu.Unlock()
 	return d.readChildren(ctx, m)
@@ -159,13 +156,13 @@ func (d *descent) readChildren(ctx context.Context, m *member) (complete bool, e
 				if b.ForkOf != "" { // the history names the children of the original
 					return false, nil
 				}
-				execution, m.began = b.ExecutionID, e.Time
+				execution = b.ExecutionID
 			case *history.ExecutionRewound:
-				execution, m.began = b.Execution, e.Time
+				execution = b.Execution
 			case *history.SubOrchestrationInstanceCreated:
 				if startsChild(b) {
 					ref := leader.InstanceRef{Hub: m.ref.Hub, ID: b.Instance}
-					d.add(member{lineage{ref: ref, first: history.ChildExecution(execution, e.ID), created: e.Time}, m.ref.ID, m.awaited, e.Time})
+					d.add(member{lineage{ref: ref, first: history.ChildExecution(execution, e.ID), created: e.Time}, m.ref.ID, m.awaited})
 				}
 			}
 		}
@@ -186,7 +183,7 @@ func (d *descent) search(ctx context.Context) error {
 	unclear := d.unclear
 	d.unclear = nil
 	if d.ends {
-		err := forEachMember(ctx, unclear, func(ctx context.Context, m member) error { return d.trees.awaitStarts(ctx, m.ref, m.began) })
+		err := forEachMember(ctx, unclear, func(ctx context.Context, m member) error { return d.trees.awaitStarts(ctx, m.ref) })
 		if err != nil {
 			return err
 		}
@@ -202,7 +199,7 @@ func (d *descent) search(ctx context.Context) error {
 	children, err := d.trees.searchChildren(ctx, parents, created)
 	for _, c := range children {
 		ref := leader.InstanceRef{Hub: parents[0].ref.Hub, ID: c.id}
-		d.add(member{lineage: lineage{ref: ref, first: runOfChild(c.parent), created: c.created}, parent: c.parent.Instance, began: c.created})
+		d.add(member{lineage: lineage{ref: ref, first: runOfChild(c.parent), created: c.created}, parent: c.parent.Instance})
 	}
 	return err
 }
@@ -211,22 +208,10 @@ const (
 	// startTimeout is how long a node waits for starts of children to arrive, and startPoll how often it asks.
 	startTimeout = 30 * time.Second
 	startPoll    = 100 * time.Millisecond
-	// usualStartDelay is how long a start takes at most while all partitions have leaders.
-	usualStartDelay = 2 * time.Second
 )
 
-// awaitStarts returns when the starts of children have arrived that an instance has sent so far. Leaders
-// below [layout.RolloutLevel] cannot tell. Then it waits for the usual delay after the time sent.
-func (ts *Trees) awaitStarts(ctx context.Context, parent leader.InstanceRef, sent time.Time) error {
-	pause := func(d time.Duration) error {
-		if !chans.Sleep(ctx, d) {
-			return ctx.Err()
-		}
-		return nil
-	}
-	if !ts.Layouts.AtLevel(layout.RolloutLevel) {
-		return pause(min(time.Until(sent.Add(usualStartDelay)), usualStartDelay))
-	}
+// awaitStarts returns when the starts of children have arrived that an instance has sent so far.
+func (ts *Trees) awaitStarts(ctx context.Context, parent leader.InstanceRef) error {
 	req := leader.SentStartsRequest{Instance: parent}
 	for began := time.Now(); time.Since(began) < startTimeout; {
 		starts, err := route.SentStarts.Invoke(ctx, ts.Router, req)
@@ -234,8 +219,8 @@ func (ts *Trees) awaitStarts(ctx context.Context, parent leader.InstanceRef, sen
 			return err
 		}
 		req.Until = starts.Newest // another instance with the ID may go on sending
-		if err := pause(startPoll); err != nil {
-			return err
+		if !chans.Sleep(ctx, startPoll) {
+			return ctx.Err()
 		}
 	}
 	return fmt.Errorf("%w: sub-orchestrations of %q are still being started", rpc.ErrUnavailable, parent.ID)

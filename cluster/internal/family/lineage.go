@@ -110,23 +110,15 @@ func (ts *Trees) searchChildren(ctx context.Context, parents []lineage, created 
 	return own, nil
 }
 
-// findChildren is a [childSearch].
-func (ts *Trees) findChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren) (map[history.InstanceID][]child, error) {
-	return ts.listChildren(ctx, hub, wanted, ts.Layouts.AtLevel(history.EffectsLevel))
-}
-
-// listChildren reads one list of all orchestrations for many parents. If parents have an index, it gives that up
+// findChildren is a [childSearch]. It reads one list of all orchestrations for many parents, and gives that up
 // once it has cost as much as a search for each.
-func (ts *Trees) listChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren, indexed bool) (map[history.InstanceID][]child, error) {
+func (ts *Trees) findChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren) (map[history.InstanceID][]child, error) {
 	found := make(map[history.InstanceID][]child)
 	if len(wanted) > maxSingleSearches {
-		all, pages := make(wantedChildren), math.MaxInt
+		all, pages := make(wantedChildren), len(wanted)/maxSingleSearches
 		for parent, created := range wanted {
 			found[parent] = nil
 			all.add("", created)
-		}
-		if indexed {
-			pages = len(wanted) / maxSingleSearches
 		}
 		if done, err := ts.collectChildren(ctx, hub, history.Filter{Created: all[""]}, pages, found); done || err != nil {
 			return found, err

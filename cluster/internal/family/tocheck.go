@@ -17,9 +17,6 @@ const (
 // ToCheckBelow returns descendants of an ended run that have steps to check. Such runs are few and have an index, so it
 // goes up from them. It is a hint: it leaves out what it cannot read within its bounds.
 func (ts *Trees) ToCheckBelow(ctx context.Context, ref leader.InstanceRef) (found []history.InstanceID) {
-	if !ts.Layouts.AtLevel(history.EditionLevel) {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, toCheckPatience)
 	defer cancel()
 	root, err := ts.Status(ctx, leader.StatusRequest{Instance: ref})

@@ -3,7 +3,6 @@ package family
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -13,9 +12,8 @@ import (
 type Trees struct {
 	Reader
 	// List returns the page of a list that begins at a cursor; empty: the first page.
-	List    func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (Page, error)
-	Router  *route.Router
-	Layouts *local.Layouts
+	List   func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (Page, error)
+	Router *route.Router
 
 	childSearches childSearches
 	reaches       reaches

@@ -32,7 +32,7 @@ type meta struct {
 	DiskLow   bool
 	DiskFull  bool
 	Expect    int `msgpack:",omitempty"`
-	// FormatLevel is 0 if release 0.0 sent it.
+	// FormatLevel is 0 if release 0.0 sent it, whose level is 1. A node must know that to refuse it.
 	FormatLevel int    `msgpack:",omitempty"`
 	Zone        string `msgpack:",omitempty"`
 }
@@ -70,7 +70,7 @@ func decodeMember(node *memberlist.Node) (Member, bool) {
 		Name: peer.NodeID(node.Name), PeerAddr: Reachable(x.PeerAddr, ip), APIAddr: Reachable(x.APIAddr, ip),
 		GossipAddr: net.JoinHostPort(x.gossipHost(ip), strconv.Itoa(int(node.Port))), Process: x.Process,
 		Cluster: x.Cluster, Layout: x.Layout, Functions: x.Functions, Leaving: x.Leaving, Expect: x.Expect,
-		DiskLow: x.DiskLow, DiskFull: x.DiskFull, FormatLevel: layout.LevelOf(x.FormatLevel), Zone: x.Zone,
+		DiskLow: x.DiskLow, DiskFull: x.DiskFull, FormatLevel: max(x.FormatLevel, 1), Zone: x.Zone,
 	}, true
 }
 

@@ -42,7 +42,7 @@ type Progress struct {
 	Below int64 `json:",omitempty"`
 	// Failures are the first ones, for people.
 	Failures []string `json:",omitempty"`
-	// Plans are the shortened plans of the first refused rewinds. They need [history.EditionLevel].
+	// Plans are the shortened plans of the first refused rewinds.
 	Plans map[history.InstanceID]*history.Plan `json:",omitempty"`
 }
 
@@ -91,10 +91,6 @@ type Cluster interface {
 	// Apply changes an instance, once for each identity. It returns [ErrSkipped] if the change does not
 	// fit the instance as it is now, and an [ErrAgain] if the call must be repeated. For below, see [Progress].
 	Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error)
-}
-
-// matcher is the part of a [Cluster] that held instances need.
-type matcher interface {
 	// Matching returns those instances that match the filter of a job now.
 	Matching(ctx context.Context, j Job, ids []history.InstanceID) ([]history.InstanceID, error)
 }
@@ -114,7 +110,6 @@ type State struct {
 	Progress Progress
 	After    string // where the next page begins
 	// Held would have overlapped other runs of their schedules. Waited is the sum of the pauses since the last change.
-	// Both need [history.EditionLevel].
 	Held   []history.InstanceID `json:",omitempty"`
 	Waited time.Duration        `json:",omitempty"`
 }
@@ -251,11 +246,7 @@ func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error
 		return page, err
 	}
 	if len(in.Held) > 0 {
-		m, ok := c.(matcher)
-		if !ok {
-			return page, reprise.NonRetryable(errors.New("this cluster cannot check whether an instance still matches"))
-		}
-		page.IDs, err = m.Matching(ctx, in.Job, in.Held)
+		page.IDs, err = c.Matching(ctx, in.Job, in.Held)
 		return page, err
 	}
 	if page.IDs, page.Next, err = c.Page(ctx, in.Job, in.After, pageSize); err != nil {

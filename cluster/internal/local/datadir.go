@@ -141,6 +141,9 @@ func (d *DataDir) load(name peer.NodeID, dev bool) error {
 	if err := d.finishAside(); err != nil {
 		return NotWritable(d.path, err)
 	}
+	if record.Outdated() { // the node may yet refuse to start
+		return nil
+	}
 	// This also finds a full or read-only disk now, and not at the first request.
 	return d.Update(func(r *Record) { r.Dev = dev })
 }

@@ -17,18 +17,17 @@ type NodeInfo struct {
 	Versions       []string `json:",omitempty"`
 	Entities       []string `json:",omitempty"`
 	Program        string   `json:",omitempty"`
-	// EntityCode identifies the program with all its operations, also those that are withheld. Empty before release 0.5.
+	// EntityCode identifies the program with all its operations, also those that are withheld.
 	EntityCode string `json:",omitempty"`
 	// EntityShapes is as [history.GoWorker].Shapes.
 	EntityShapes map[string]uint64 `json:",omitempty"`
-	// Inputs is empty before release 0.5.
-	Inputs history.Inputs `json:",omitzero"`
+	Inputs       history.Inputs    `json:",omitzero"`
 	// Withheld says which orchestrators have not passed preflight, and why.
 	Withheld      []string `json:",omitempty"`
 	WithheldNames []string `json:",omitempty"`
-	// Release is the release of the program; empty: 0.0, which does not say it.
+	// Release is the release of the program.
 	Release string `json:",omitempty"`
-	// Key identifies the key of the node's certificate. It is empty without TLS, and before release 0.5.
+	// Key identifies the key of the node's certificate. It is empty without TLS.
 	Key string `json:",omitempty"`
 	// Console is the URL of the node's console.
 	Console string `json:",omitempty"`
@@ -39,7 +38,7 @@ type NodeInfo struct {
 	Replaced uint64                   `json:",omitempty"`
 	Copying  bool                     `json:",omitempty"`
 	Unopened map[peer.NodeID]Unopened `json:",omitempty"`
-	// Stopping is for nodes that ask before they have gossip. It is never set up to release 0.5.
+	// Stopping is for nodes that ask before they have gossip.
 	Stopping bool `json:",omitempty"`
 	// Capacity is how many activities the node runs at a time.
 	Capacity int
@@ -49,9 +48,8 @@ type NodeInfo struct {
 	Disk     DiskState
 	Replicas []ReplicaInfo
 	// Damaged are the groups whose replica on this node does not run, with the reason.
-	Damaged map[uint32]string `json:",omitempty"`
-	// DamagedFiles is empty up to release 0.5.
-	DamagedFiles []string `json:",omitempty"`
+	Damaged      map[uint32]string `json:",omitempty"`
+	DamagedFiles []string          `json:",omitempty"`
 	// Refused are the requests of the node's callers that were recently refused under load.
 	Refused map[history.TaskHub]Refused `json:",omitempty"`
 	// Drops are those that the node's leaders have seen lately.

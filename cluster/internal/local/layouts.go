@@ -1,7 +1,6 @@
 package local
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
@@ -11,24 +10,46 @@ import (
 )
 
 // Layouts keeps the newest layout that this node has seen. It is safe for concurrent use.
+//
+// A node does not work with a layout below its [Layouts.DueLevel]. Until the level has risen, it only replicates and
+// votes: it leads no partition and serves no request, like a node that has not joined yet. So it writes and sends no
+// form that the level of its cluster does not allow.
 type Layouts struct {
-	data *DataDir
+	data  *DataDir
+	alone int // the format level that a node without peers takes
 	// OnChange is called after a newer layout was stored. Set it before the first call of Learn.
 	OnChange func()
 
-	mu     sync.Mutex     // guards the fields below
-	newest *layout.Layout // nil until known
-	slots  [history.Slots]uint32
+	mu      sync.Mutex     // guards the fields below
+	newest  *layout.Layout // nil until known
+	current *layout.Layout // nil until a layout has had its due level; from then on, newest
+	slots   [history.Slots]uint32
 }
 
-// NewLayouts returns layouts that store what they learn in data. They know none yet.
-func NewLayouts(data *DataDir) *Layouts { return &Layouts{data: data} }
+// NewLayouts returns layouts that store what they learn in data. They know none yet. alone is the format level that
+// the node takes if it has no peers.
+func NewLayouts(data *DataDir, alone int) *Layouts { return &Layouts{data: data, alone: alone} }
 
-// Current returns the newest layout; nil until this node knows one.
+// Current returns the layout with which this node works; nil until it has one.
 func (ls *Layouts) Current() *layout.Layout {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	return ls.current
+}
+
+// Newest is like [Layouts.Current], but also returns a layout whose level has yet to rise.
+func (ls *Layouts) Newest() *layout.Layout {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 	return ls.newest
+}
+
+// DueLevel returns the format level to which a layout rises without a command or a wait.
+func (ls *Layouts) DueLevel(l *layout.Layout) int {
+	if len(l.Nodes) == 1 && l.Nodes[0].Name == ls.data.Record().Name {
+		return ls.alone
+	}
+	return layout.OldestLevel
 }
 
 // PartitionOf returns the partition that owns a slot; 0 until the layout is known.
@@ -38,56 +59,12 @@ func (ls *Layouts) PartitionOf(slot history.Slot) uint32 {
 	return ls.slots[slot]
 }
 
-// NeedsLevel returns an [ErrNeedsUpgrade] if the cluster has a lower format level. what is the
-// subject of a sentence. Without a layout, it returns nil: a caller that sends a new form must ask again, or refuse.
-func (ls *Layouts) NeedsLevel(level int, what string) error {
-	l := ls.Current()
-	if l == nil || l.FormatLevel >= level {
-		return nil
-	}
-	return fmt.Errorf("%w: the cluster has format level %d, and %s needs level %d; run \"reprise cluster upgrade\" when all nodes have the new release", ErrNeedsUpgrade, l.FormatLevel, what, level)
-}
-
-// AtLevel reports whether the cluster is known to have at least this format level.
-func (ls *Layouts) AtLevel(level int) bool {
-	l := ls.Current()
-	return l != nil && l.FormatLevel >= level
-}
-
-// FormatLevel returns the format level of the cluster; 0 if it is not known yet.
+// FormatLevel returns the format level at which this node works. It is at least [layout.OldestLevel].
 func (ls *Layouts) FormatLevel() int {
 	if l := ls.Current(); l != nil {
 		return l.FormatLevel
 	}
-	return 0
-}
-
-// HaveLists reports whether all nodes know the lists of instances.
-func (ls *Layouts) HaveLists() bool { return ls.AtLevel(layout.ManagementLevel) }
-
-// MayFollow reports whether all nodes know entities that follow orchestrations; see
-// [leader.EntityRequest.MayFollow].
-func (ls *Layouts) MayFollow() bool { return ls.AtLevel(layout.ScheduleLevel) }
-
-// MayRecordAttempts reports whether all nodes can read a [history.Attempt].
-func (ls *Layouts) MayRecordAttempts() bool { return ls.AtLevel(layout.ConsoleLevel) }
-
-// FlowControl reports whether all nodes know queues, limiters and receipts.
-func (ls *Layouts) FlowControl() bool { return ls.AtLevel(layout.RolloutLevel) }
-
-// CountBuffered reports whether all nodes know the size of the events that an orchestration has not taken.
-func (ls *Layouts) CountBuffered() bool { return ls.AtLevel(layout.RolloutLevel) }
-
-// StoreOnce reports whether all nodes can read large payloads that are stored once.
-func (ls *Layouts) StoreOnce() bool { return ls.AtLevel(layout.RolloutLevel) }
-
-// WholeInputs reports whether all nodes find the decisions that a rewind has kept without hashes of their inputs.
-func (ls *Layouts) WholeInputs() bool { return ls.AtLevel(layout.RolloutLevel) }
-
-// KeepChildIDs reports whether all nodes know [history.KeptChild].
-func (ls *Layouts) KeepChildIDs() bool {
-	l := ls.Current()
-	return l != nil && l.FormatLevel >= layout.KeptChildLevel
+	return layout.OldestLevel
 }
 
 // Hub returns the settings of a task hub. Nobody can change those of [jobs.Hub]: a limit for all others
@@ -96,7 +73,7 @@ func (ls *Layouts) Hub(name history.TaskHub) history.HubSettings {
 	if name == jobs.Hub {
 		return history.DefaultHubSettings()
 	}
-	if l := ls.Current(); l != nil && l.FormatLevel >= layout.ManagementLevel {
+	if l := ls.Current(); l != nil {
 		return l.Hub(name)
 	}
 	return history.HubSettings{}
@@ -117,7 +94,7 @@ func (ls *Layouts) ShortestEntityStay() (shortest time.Duration) {
 
 // DeletedHubs returns the task hubs of which everything is to be deleted.
 func (ls *Layouts) DeletedHubs() []history.TaskHub {
-	if l := ls.Current(); l != nil && l.FormatLevel >= layout.ManagementLevel {
+	if l := ls.Current(); l != nil {
 		return l.DeletedHubs()
 	}
 	return nil
@@ -142,12 +119,16 @@ func (ls *Layouts) Learn(l *layout.Layout) {
 }
 
 func (ls *Layouts) replace(l *layout.Layout) bool {
+	due := ls.DueLevel(l)
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.newest != nil && ls.newest.Version >= l.Version {
 		return false
 	}
-	ls.newest = l
+	if ls.newest = l; ls.current == nil && l.FormatLevel < due {
+		return true
+	}
+	ls.current = l
 	for s := range ls.slots {
 		ls.slots[s] = 0
 	}

@@ -38,7 +38,7 @@ type Record struct {
 	Replaced uint64 `json:",omitempty"`
 	// Copying is set from when the node has set its stores aside until the new ones are complete, or damaged, too.
 	Copying bool `json:",omitempty"`
-	// Unopened has the reports of other nodes that have not answered since. It needs [history.EditionLevel].
+	// Unopened has the reports of other nodes that have not answered since.
 	Unopened map[peer.NodeID]Unopened `json:",omitempty"`
 	// Failed is set if the last process did not finish its start, or could not read its stores.
 	Failed bool `json:",omitempty"`
@@ -77,17 +77,22 @@ func (b BoundNames) Equal(other BoundNames) bool {
 	return slices.EqualFunc(b[:], other[:], slices.Equal)
 }
 
-// level returns the format level that a program must know to use the directory.
+// level returns the format level that a program must know to use the directory once this program has written it. A
+// directory without a cluster holds nothing, so every release may use it.
 func (r Record) level() int {
-	level := layout.LevelOf(r.Format)
+	level := max(r.Format, 1)
 	if r.Layout != nil {
-		level = max(level, r.Layout.FormatLevel)
+		level = max(level, r.Layout.FormatLevel, layout.OldestLevel)
 	}
 	if r.Bootstrap != nil {
-		level = max(level, r.Bootstrap.Layout.FormatLevel)
+		level = max(level, r.Bootstrap.Layout.FormatLevel, layout.OldestLevel)
 	}
 	return level
 }
+
+// Outdated reports whether the directory is below [layout.OldestLevel]. The next write of the record raises it, and
+// then the release that wrote it may refuse it.
+func (r Record) Outdated() bool { return r.Format < r.level() }
 
 // The file is a line with the format and the CRC32C of the rest, then JSON.
 const nodeFileHeader = "reprise node %d %08x\n"

@@ -25,8 +25,7 @@ type ReplicaRequest struct {
 	Group   uint32
 	// Server is the leader, which asks. Of MethodDrop: the replica to remove.
 	Server raftlog.ServerID
-	// After is the end of the log when the replica had been removed from the group. It is 0 if
-	// an earlier version asks.
+	// After is the end of the log when the replica had been removed from the group.
 	After uint64 `json:",omitempty"`
 }
 
@@ -206,7 +205,7 @@ func (rs *Replicas) handOverGroup(ctx context.Context, g *raftlog.Group, first i
 // Transfer gives the leadership of a group to another voter. No activity that runs at most once fails because of that.
 func (rs *Replicas) Transfer(ctx context.Context, g *raftlog.Group, to raftlog.ServerID) error {
 	if l, _ := rs.Leader(uint32(g.ID())); l != nil {
-		release := l.HoldAtMostOnce(ctx)
+		release := l.HoldAttempts(ctx)
 		defer release()
 	}
 	return g.TransferLeadership(ctx, to)

@@ -16,7 +16,7 @@ type Sighting struct {
 	Revision    uint64
 	Node        peer.NodeID
 	NodeProcess uint64
-	// Sides has the processes of the nodes to which it had side connections. It needs [history.EditionLevel].
+	// Sides has the processes of the nodes to which it had side connections.
 	Sides map[peer.NodeID]uint64 `msgpack:",omitempty" json:",omitempty"`
 }
 

@@ -64,7 +64,7 @@ func (ps *Parts) collectCluster(to chan<- prometheus.Metric) {
 // collectOpen collects the open orchestrations of a partition, if this node leads it, and adds them to sums.
 func (ps *Parts) collectOpen(to chan<- prometheus.Metric, p uint32, sums map[history.TaskHub]int64) {
 	l, _ := ps.Replicas.Leader(p)
-	if l == nil || !ps.Layouts.HaveLists() {
+	if l == nil {
 		return
 	}
 	byHub, err := l.OpenInstances()

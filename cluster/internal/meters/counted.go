@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -43,8 +44,11 @@ func NewCounted() *Counted {
 // Fsync counts an fsync of the stores.
 func (m *Counted) Fsync(took time.Duration) { m.fsync.Observe(took.Seconds()) }
 
-// AttemptEnded counts an attempt of an activity.
-func (m *Counted) AttemptEnded(name string, r leader.ActivityResult) { m.byName.attemptEnded(name, r) }
+// AttemptEnded counts an attempt of an activity, by its name and in its task hub.
+func (m *Counted) AttemptEnded(hub history.TaskHub, name string, r leader.ActivityResult) {
+	m.byName.attemptEnded(name, r)
+	m.Hubs.AttemptEnded(hub, name, r)
+}
 
 // ExpectOrchestrators creates the series of orchestrators that may run.
 func (m *Counted) ExpectOrchestrators(all []string) { m.byName.orchestrators.expect(all) }

@@ -4,6 +4,7 @@ package nodetest
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -12,14 +13,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // The format levels of two releases.
 const (
-	older = 1
-	newer = 2
+	older = layout.OldestLevel
+	newer = layout.FormatLevel
 )
 
 // release makes the nodes that start from now on programs that know a format level.
@@ -65,7 +67,7 @@ func (w *testCluster) refused(name string) {
 		return w.fatal[name]
 	}
 	w.until(name+" ends", func() bool { return ended() != nil })
-	if err := ended(); !strings.Contains(err.Error(), "format level 2") || !strings.Contains(err.Error(), "start this node with the newer release") {
+	if err := ended(); !strings.Contains(err.Error(), fmt.Sprint("format level ", newer)) || !strings.Contains(err.Error(), "start this node with the newer release") {
 		w.t.Errorf("%s ended: %v", name, err)
 	}
 	w.crash(name)
@@ -116,52 +118,6 @@ func TestUpgradeCluster(t *testing.T) {
 		w.start("c", 0)
 		w.eventually(w.nodes["a"], "all vote", votesOn("a", "b", "c"))
 		w.run(w.nodes["a"], w.nodes["c"], startOf("chain", "x", 2))
-	})
-}
-
-// TestUpgradeSkipsLevels: one request raises the level to the newest that all nodes know.
-func TestUpgradeSkipsLevels(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.threeOlder()
-		w.upgrade("a", cluster.FormatLevel)
-		w.upgrade("b", cluster.FormatLevel)
-		for _, known := range []int{cluster.FormatLevel - 1, cluster.FormatLevel} {
-			w.upgrade("c", known)
-			if level, err := w.nodes["a"].UpgradeCluster(t.Context()); level != known || err != nil || w.level() != known {
-				t.Fatalf("c knows level %d: the answer is %d, %v, and the cluster has level %d", known, level, err, w.level())
-			}
-		}
-	})
-}
-
-// TestEachReleaseGetsItsTime: a release that soon follows another does not inherit the time that has
-// passed. Otherwise nobody could go back from it.
-func TestEachReleaseGetsItsTime(t *testing.T) {
-	dose.FullOnly(t, "it simulates many minutes of a cluster")
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.threeOlder()
-		for _, name := range []string{"a", "b", "c"} {
-			w.upgrade(name, cluster.FormatLevel)
-		}
-		d, err := w.nodes["a"].Describe(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		last := "c"
-		if d.Partitions[0].Leader == last { // a new leader would begin the time anew anyway
-			last = "b"
-		}
-		w.upgrade(last, newer)
-		time.Sleep(9 * time.Minute)
-		w.upgrade(last, cluster.FormatLevel)
-		time.Sleep(5 * time.Minute) // the ten minutes of UpgradeAfter are over for the first release, but not for the second
-		if level := w.level(); level > newer {
-			t.Errorf("the level rose to %d five minutes after %s got the program for it", level, last)
-		}
-		time.Sleep(6 * time.Minute) // and now for the second
-		if level := w.level(); level != cluster.FormatLevel {
-			t.Errorf("level %d, want %d", level, cluster.FormatLevel)
-		}
 	})
 }
 
@@ -229,7 +185,7 @@ func TestUpgradeByItself(t *testing.T) {
 	})
 }
 
-// TestUpgradeOnlyOnRequest: with a negative time, the level does not rise by itself.
+// TestUpgradeOnlyOnRequest: with a negative time, the level does not rise by itself, not even without peers.
 func TestUpgradeOnlyOnRequest(t *testing.T) {
 	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
@@ -296,7 +252,7 @@ func TestAllNodesKnowTheRaisedLevel(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.threeOlder()
 		for _, name := range []string{"a", "b", "c"} {
-			w.upgrade(name, older+1)
+			w.upgrade(name, newer)
 		}
 		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
 			t.Fatal(err)
@@ -304,7 +260,7 @@ func TestAllNodesKnowTheRaisedLevel(t *testing.T) {
 		var asked sync.WaitGroup
 		for name, n := range w.nodes {
 			asked.Go(func() {
-				if d, err := n.Describe(t.Context()); err != nil || d.FormatLevel != older+1 {
+				if d, err := n.Describe(t.Context()); err != nil || d.FormatLevel != newer {
 					t.Errorf("%s has level %d: %v", name, d.FormatLevel, err)
 				}
 			})

@@ -38,8 +38,6 @@ type Source struct {
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
 	// Schedules is asked only about a run of a schedule.
 	Schedules scheduled.Runs
-	// OnlyOldWorkers reports whether the code of an instance is only on Go workers that cannot guard it.
-	OnlyOldWorkers func(leader.Instance) bool
 }
 
 // UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
@@ -55,17 +53,17 @@ type RewindPlan struct {
 	Found *leader.RewindFindings
 	// Reopening is what its schedule says. It is zero if the rewind is refused for more than an overlap.
 	Reopening scheduled.Reopening
-	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures guarded runs keep.
+	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures their parents keep.
 	Reached, KeptFailed []history.InstanceID
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
-// only those that answer soon. guard may be nil.
+// only those that answer soon. A leader of the previous release needs a guard that is not nil.
 func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
 		return RewindPlan{Preview: ofDecisions(root, guard)}, nil
 	}
-	t := rewoundTree{from: from, choice: choice, guard: guard, guards: make(map[history.InstanceID]*history.Guard)}
+	t := rewoundTree{from: from, choice: choice, guard: guard}
 	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
 	if err := t.addRoot(ctx, req, root); err != nil {
 		return RewindPlan{}, err
@@ -94,9 +92,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	}
 	t.noteUnnamed()
 	p := t.out
-	if root.Rewind.Plan != nil { // a leader of release 0.5 makes none
-		p.Plan = &t.plan.Plan
-	}
+	p.Plan = &t.plan.Plan
 	if p.Refusal != "" {
 		return p, nil
 	}
@@ -110,8 +106,7 @@ type rewoundTree struct {
 	from   Source
 	choice history.Undone
 	guard  *history.Guard
-	guards map[history.InstanceID]*history.Guard // that guarded instances give their children
-	missed []history.InstanceID                  // those that have dropped events
+	missed []history.InstanceID // those that have dropped events
 
 	out       RewindPlan
 	plan      treePlan
@@ -239,10 +234,10 @@ func (t *rewoundTree) askSchedule(ctx context.Context, in leader.Instance) error
 	return err
 }
 
-// guardAlone refuses the guarded rewind of a child that may have been replaced. Its own guard cannot see that.
+// guardAlone refuses the rewind of a child that may have been replaced. Its own guard cannot see that.
 // The plan then has the child as a step of the orchestration above; see rewindways.Above.
 func (t *rewoundTree) guardAlone(ctx context.Context, in leader.Instance) error {
-	if !t.plan.Guarded || in.Parent == nil || in.Status != history.Failed {
+	if in.Parent == nil || in.Status != history.Failed {
 		return nil
 	}
 	above, clause, err := t.from.WentOnAbove(ctx, in)
@@ -297,7 +292,7 @@ func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && 
 
 func (t *rewoundTree) addNext(ctx context.Context, req leader.ForecastRequest) error {
 	child := t.sum.Children[t.read]
-	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guards[child.Parent]
+	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guard.ForChildren()
 	if err := t.addChild(ctx, req); err != nil {
 		return fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 	}
@@ -372,17 +367,12 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastReq
 	return nil
 }
 
-// objectionsOf returns the codes of a forecast. A leader of release 0.5 tells only that repeats must be allowed.
+// objectionsOf returns the codes of a forecast. That of an instance whose status allows no rewind has no plan.
 func objectionsOf(f partition.RewindForecast) []history.Objection {
-	switch {
-	case f.Plan != nil:
-		return f.Plan.Objections
-	case f.NeedsRepeats || f.Interrupted:
-		return []history.Objection{history.ObjectionUnguarded}
-	case len(f.Undone) > 0:
-		return []history.Objection{history.ObjectionUndone}
+	if f.Plan == nil {
+		return nil
 	}
-	return nil
+	return f.Plan.Objections
 }
 
 func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
@@ -402,13 +392,6 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls
 	sum.Results += one.Results
-	if one.Plan == nil || !one.Plan.Guarded {
-		sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
-		sum.Handled = stepnames.List(sum.Handled).With(one.Handled...)
-	} else if t.guards[f.Instance.Ref.ID] = t.guard.With().ForChildren(); t.from.OnlyOldWorkers(f.Instance) {
-		t.refuse(fmt.Sprintf("the Go workers of %q are too old for a guarded rewind; start one that was built with the release of the nodes",
-			f.Instance.Name), history.ObjectionOldWorker)
-	}
 	t.out.KeptFailed = append(t.out.KeptFailed, rewindways.KeptFailed(one.Plan)...)
 	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {

@@ -47,8 +47,8 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 	with := func(codes ...history.Objection) leader.Forecast {
 		return failed("child", history.Plan{Objections: codes})
 	}
-	displaced, older := with(history.ObjectionAtMostOnce), with(history.ObjectionAtMostOnce)
-	displaced.Rewind.QueueAge, older.Rewind = 1, partition.RewindForecast{NeedsRepeats: true}
+	displaced := with(history.ObjectionAtMostOnce)
+	displaced.Rewind.QueueAge = 1
 	for name, c := range map[string]struct {
 		child leader.Forecast
 		err   error
@@ -62,13 +62,10 @@ func TestWhatAChildMeansForThePlan(t *testing.T) {
 		"locked":       {with(history.ObjectionLock), nil, "stays-failed [] []"},
 		"displaced":    {displaced, nil, "stays-failed [] []"},
 		"at most once": {with(history.ObjectionAtMostOnce), nil, "rewound [at-most-once] []"},
-		"older leader": {older, nil, "rewound [unguarded] []"},
-		"older worker": {failed("child", history.Plan{Guarded: true}), nil, "rewound [old-worker] []"},
 	} {
 		p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
-			Forecast:       func(context.Context, leader.ForecastRequest) (leader.Forecast, error) { return c.child, c.err },
-			Displacement:   func(context.Context, leader.Instance, history.QueueAge) (string, error) { return "too late", nil },
-			OnlyOldWorkers: func(leader.Instance) bool { return true },
+			Forecast:     func(context.Context, leader.ForecastRequest) (leader.Forecast, error) { return c.child, c.err },
+			Displacement: func(context.Context, leader.Instance, history.QueueAge) (string, error) { return "too late", nil },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -89,7 +86,6 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 	}})
 	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
 		p, err := Rewind(t.Context(), root, "", given, Source{
-			OnlyOldWorkers: func(leader.Instance) bool { return false },
 			Forecast: func(_ context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
 				if !reflect.DeepEqual(req.Guard, want) {
 					t.Errorf("the child gets %+v, want %+v", req.Guard, want)

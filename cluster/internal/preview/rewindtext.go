@@ -11,17 +11,10 @@ import (
 
 // consequences describes a rewind that is not refused.
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
-	sum, undone, guarded := t.sum, t.out.Undone, t.plan.Guarded
+	sum, undone := t.sum, t.out.Undone
 	redoes := len(undone) > 0 && t.choice.Choice() == history.RedoUndone
-	named := history.UndoneText // as in release 0.5
-	if guarded {
-		named = stepnames.Undone
-	}
 	if redoes {
-		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", named(undone))
-		if !guarded {
-			s.add("A step that has succeeded since then also runs again if its input changes.")
-		}
+		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again with new idempotency keys.", stepnames.Undone(undone))
 		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
 	} else if t.plan.Point == history.PointChosen {
 		s.add("It goes back to the step that you have chosen, and continues from there.")
@@ -32,22 +25,12 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 		s.add("%s.", rewindways.UncancelsText)
 	}
 	if len(undone) > 0 && !redoes {
-		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", named(undone))
+		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", stepnames.Undone(undone))
 	}
-	if guarded {
-		s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")
-		s.ofGuard(t.guard, &t.plan.Plan)
-	} else {
-		s.count(len(t.guards), "1 sub-orchestration is guarded, and may park.", "%d sub-orchestrations are guarded, and may park.")
-	}
+	s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")
+	s.ofGuard(t.guard, &t.plan.Plan)
 	if t.choice.AllowsRepeats() {
 		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
-	}
-	if len(sum.Dated) > 0 {
-		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
-	}
-	if len(sum.Handled) > 0 {
-		s.add("These steps run again, although later steps may depend on their failure: %s.", stepnames.List(sum.Handled))
 	}
 	if len(sum.Unrepeatable) > 0 {
 		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
@@ -62,7 +45,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes && t.plan.Point != history.PointChosen {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
-	if !guarded || t.plan.MoreSteps > 0 { // otherwise the plan says it all
+	if t.plan.MoreSteps > 0 { // otherwise the plan says it all
 		t.countSteps(&s)
 	}
 	s.count(t.purged,

@@ -34,15 +34,6 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 	return history.Preview{Consequences: s}
 }
 
-// Rough returns the preview of a rewind or a retry for which older leaders do not have the facts.
-func Rough(action history.Action) history.Preview {
-	consequence := "If the activity is in a back-off, its next attempt begins now."
-	if action == history.Rewind {
-		consequence = "The activities and sub-orchestrations that failed run again. Results stay."
-	}
-	return history.Preview{Incomplete: true, Consequences: []string{consequence, "The details are not known until the cluster is upgraded."}}
-}
-
 // Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance.
 func Fits(c history.Change, f leader.Forecast) bool {
 	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f)

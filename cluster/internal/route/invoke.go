@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/idle"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -21,15 +20,12 @@ import (
 
 // Request is a kind of request to the leader of an instance's partition.
 type Request[Q, A any] struct {
-	// Feature is what Invoke refuses below [layout.ManagementLevel]. Empty: it refuses nothing.
-	Feature string
-	kind    *kind
+	kind *kind
 }
 
 // request declares a [Request].
 type request[Q, A any] struct {
 	method   peer.Method
-	feature  string
 	instance func(Q) leader.InstanceRef
 	// identity lets Invoke give an identity to a request that has none. Every request may be repeated, so
 	// this is nil only if a second copy changes nothing.
@@ -50,7 +46,7 @@ type head struct {
 
 func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 	k := newKind(d.method, d.call)
-	k.feature, k.refusedWhole = d.feature, d.refusedWhole
+	k.refusedWhole = d.refusedWhole
 	k.head = func(request any) head {
 		q := request.(*Q)
 		h := head{instance: d.instance(*q)}
@@ -61,7 +57,7 @@ func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 		}
 		return h
 	}
-	return &Request[Q, A]{d.feature, k}
+	return &Request[Q, A]{k}
 }
 
 // maxRedated is how often a request gets a new time because the partition finds it too old.
@@ -110,22 +106,6 @@ func (k *kind) invokeWithIdentity(ctx context.Context, r *Router, h head, q, ans
 
 // invokeAsIs brings a request to the leader unchanged.
 func (k *kind) invokeAsIs(ctx context.Context, r *Router, h head, q, answer any) error {
-	if k.feature != "" {
-		if err := r.AwaitLayout(ctx); err != nil {
-			return err
-		}
-		if err := r.layouts.NeedsLevel(layout.ManagementLevel, k.feature); err != nil {
-			return err
-		}
-	}
-	if h.identity != nil && h.identity.Receipt { // an older leader would ignore it
-		if err := r.AwaitLayout(ctx); err != nil {
-			return err
-		}
-		if err := r.layouts.NeedsLevel(layout.RolloutLevel, "a request with a receipt"); err != nil {
-			return err
-		}
-	}
 	err := k.send(ctx, r, q, answer)
 	r.Refusals.Note(h.instance.Hub, err)
 	return err

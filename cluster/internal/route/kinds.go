@@ -16,7 +16,6 @@ import (
 // code is compiled again for each request, and in each package that sends it.
 type kind struct {
 	method       peer.Method
-	feature      string
 	refusedWhole bool
 
 	blank func() (q, answer any)

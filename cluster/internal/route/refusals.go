@@ -77,8 +77,8 @@ func (r *Refusals) Recent() map[history.TaskHub]local.Refused {
 	return sums
 }
 
-// withRetryAfter completes the refusal of a leader that says neither why nor for how long, as those of release
-// 0.3 do. The request must be one that a leader refuses as a whole.
+// withRetryAfter completes the refusal of a leader that says neither why nor for how long. The request must be one
+// that a leader refuses as a whole.
 func withRetryAfter(err error) error {
 	if _, complete := errors.AsType[*leader.OverloadError](err); complete || !errors.Is(err, leader.ErrOverloaded) {
 		return err

@@ -24,7 +24,7 @@ func TestRefusalUnderLoad(t *testing.T) {
 		sure  bool
 	}{
 		"at once":                       {[]error{refusal}, true},
-		"by a leader of release 0.3":    {[]error{withRetryAfter(leader.ErrOverloaded)}, true},
+		"by a leader, without a time":   {[]error{withRetryAfter(leader.ErrOverloaded)}, true},
 		"after others that do not lead": {[]error{rpc.ErrNotHere, peer.ErrBusy, refusal}, true},
 		"after a lost connection":       {[]error{peer.ErrUnreachable, rpc.ErrNotHere, refusal}, false},
 		"after a lost leader":           {[]error{leader.ErrNotLeading, refusal}, false},

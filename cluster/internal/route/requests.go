@@ -48,13 +48,16 @@ var (
 		method:   "instance/terminate",
 		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
-		call:     noAnswer((*leader.Leader).Terminate),
+		call: noAnswer(func(l *leader.Leader, ctx context.Context, q leader.TerminateRequest) error {
+			_, err := l.Terminate(ctx, q)
+			return err
+		}),
 	})
 	TerminateRun = declare(request[leader.TerminateRequest, leader.Run]{
 		method:   "instance/terminate-run",
 		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
-		call:     (*leader.Leader).TerminateRun,
+		call:     (*leader.Leader).Terminate,
 	})
 	Raise = declare(request[leader.RaiseRequest, struct{}]{
 		method:   "instance/raise",
@@ -140,34 +143,29 @@ var (
 	})
 	Suspend = declare(request[leader.SuspendRequest, struct{}]{
 		method:   "instance/suspend",
-		feature:  "a suspended instance",
 		instance: func(q leader.SuspendRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.SuspendRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Suspend),
 	})
 	Resume = declare(request[leader.ResumeRequest, struct{}]{
 		method:   "instance/resume",
-		feature:  "a suspended instance",
 		instance: func(q leader.ResumeRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.ResumeRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Resume),
 	})
 	Origin = declare(request[leader.OriginRequest, leader.StartRequest]{
 		method:   "instance/origin",
-		feature:  "a restart",
 		instance: func(q leader.OriginRequest) leader.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Origin,
 	})
 	Rewind = declare(request[leader.RewindRequest, struct{}]{
 		method:   "instance/rewind",
-		feature:  "a rewind",
 		instance: func(q leader.RewindRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.RewindRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Rewind),
 	})
 	Purge = declare(request[leader.PurgeRequest, int64]{
 		method:   "instance/purge",
-		feature:  "a purge",
 		instance: func(q leader.PurgeRequest) leader.InstanceRef { return q.Instance },
 		identity: func(q *leader.PurgeRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     (*leader.Leader).Purge,
@@ -207,7 +205,6 @@ var (
 	})
 	RetryNow = declare(request[leader.RetryNowRequest, struct{}]{
 		method:   "activity/retry",
-		feature:  "a retry by hand",
 		instance: func(q leader.RetryNowRequest) leader.InstanceRef { return q.Activity.Instance },
 		identity: func(q *leader.RetryNowRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).RetryNow),
@@ -220,7 +217,6 @@ var (
 	})
 	Resolve = declare(request[leader.ResolveRequest, struct{}]{
 		method:   "activity/resolve",
-		feature:  "a result by hand",
 		instance: func(q leader.ResolveRequest) leader.InstanceRef { return q.Activity.Instance },
 		identity: func(q *leader.ResolveRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Resolve),

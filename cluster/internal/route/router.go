@@ -71,8 +71,8 @@ func (r *Router) PartitionOf(ref leader.InstanceRef) (uint32, bool) {
 	return p, p != 0
 }
 
-// AwaitLayout returns when this node knows the layout, or fails as [Router.Do] would. Call it before a request looks at the
-// format level or at settings: to a node that has not joined yet, every cluster seems old and without limits.
+// AwaitLayout returns when this node knows the layout, or fails as [Router.Do] would. Call it before a request looks at
+// settings: to a node that has not joined yet, every cluster seems to be without limits.
 func (r *Router) AwaitLayout(ctx context.Context) error {
 	if r.layouts.Current() != nil {
 		return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// A [leader.OverloadError] crosses nodes with the code of [leader.ErrOverloaded], which all releases
-// know. Its text has the reason and the time. It does not say that nothing was done: an older node shows
-// the text to its caller, even if it has tried the request at another leader before.
+// A [leader.OverloadError] crosses nodes with the code of [leader.ErrOverloaded]. Its text has the
+// reason and the time. It does not say that nothing was done: the caller may have tried the request at another
+// leader before.
 
 func overloadText(e *leader.OverloadError) string { return reason.PeerOverload(e.Reason, e.RetryAfter) }
 

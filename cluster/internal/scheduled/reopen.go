@@ -29,8 +29,7 @@ type Reopening struct {
 	as    leader.InstanceRef
 }
 
-// OverlapError marks the error of a request that was refused only because another run is open. Jobs then wait, so it
-// needs [history.EditionLevel].
+// OverlapError marks the error of a request that was refused only because another run is open. Jobs then wait.
 type OverlapError struct{ error }
 
 func (e *OverlapError) Unwrap() error { return e.error }
@@ -48,15 +47,13 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 		return Reopening{}, nil
 	case err != nil:
 		return Reopening{}, fmt.Errorf("read its schedule %q: %w", name, err)
-	case as != in.Ref.ID && !keepsLastResult(s, in.Edition):
-		return Reopening{}, nil
 	}
 	r, at := Reopening{runs: rs, name: name, as: leader.InstanceRef{Hub: in.Ref.Hub, ID: as}}, schedule.TimeOf(in.Ref.ID, in.Tags)
-	if avoidRepeats && keepsLastResult(s, in.Edition) && s.Spec.Overlap != schedule.Allow {
+	if avoidRepeats && s.Spec.Overlap != schedule.Allow {
 		r.after = new(s.LastCompleted().Instance)
 	}
 	switch other, overlaps := s.Overlapped(as); {
-	case as == in.Ref.ID && in.Status == history.Completed && needsResult(s, in.Edition, at):
+	case as == in.Ref.ID && in.Status == history.Completed && needsResult(s, at):
 		r.Refusal = fmt.Sprintf("it holds the last result of its schedule %q, which the next run may need; restart it under a new ID", name)
 	case r.after != nil && s.Overtaken(schedule.Run{Time: at, Instance: in.Ref.ID, Began: in.Created}):
 		r.Objection = history.ObjectionLaterRun
@@ -65,9 +62,7 @@ func (rs Runs) Check(ctx context.Context, in leader.Instance, as history.Instanc
 	case overlaps:
 		r.refuse(other.Instance)
 	}
-	if rs.AtLevel(history.EditionLevel) {
-		r.Scheduled = &contract.Scheduled{Parent: in.Parent, Time: at}
-	}
+	r.Scheduled = &contract.Scheduled{Parent: in.Parent, Time: at}
 	return r, nil
 }
 

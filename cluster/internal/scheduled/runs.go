@@ -15,24 +15,18 @@ import (
 
 // Runs is what this package needs of a node. Each call returns [leader.ErrNotFound] for what does not exist.
 type Runs struct {
-	Read    func(context.Context, history.TaskHub, string) (*schedule.State, error)
-	Change  func(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
-	Status  func(context.Context, leader.StatusRequest) (leader.Instance, error)
-	AtLevel func(int) bool
-	Log     *slog.Logger
+	Read   func(context.Context, history.TaskHub, string) (*schedule.State, error)
+	Change func(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
+	Status func(context.Context, leader.StatusRequest) (leader.Instance, error)
+	Log    *slog.Logger
 }
 
 // patience bounds the waits that are not worth a failure.
 const patience = 5 * time.Second
 
-// keepsLastResult reports whether later runs may build on the result of a run of this edition.
-func keepsLastResult(s *schedule.State, edition int) bool {
-	return edition >= 2 || s.Spec.KeepLastResult
-}
-
 // needsResult reports whether only a purge may remove a completed run. The schedule may not have heard of its end yet.
-func needsResult(s *schedule.State, edition int, at time.Time) bool {
-	return keepsLastResult(s, edition) && !s.LastCompleted().Time.After(at)
+func needsResult(s *schedule.State, at time.Time) bool {
+	return !s.LastCompleted().Time.After(at)
 }
 
 // LastResults implements [leader.Config].LastResults.
@@ -52,7 +46,7 @@ func (rs Runs) LastResults(ctx context.Context, hub history.TaskHub, due []contr
 		}
 		failed = cmp.Or(failed, err)
 		for _, r := range runs {
-			needed[r.ID] = err != nil || needsResult(s, r.Edition, r.Time)
+			needed[r.ID] = err != nil || needsResult(s, r.Time)
 		}
 	}
 	if failed != nil && ctx.Err() == nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -25,17 +24,14 @@ var (
 	change   = reprise.NewOperation[schedule.Command, reprise.None](entity, ChangeOperation)
 )
 
-// Registry returns a registry with the code of schedules.
-func Registry() *reprise.Registry { return RegistryAt(func() *layout.Layout { return nil }) }
-
-// RegistryAt is [Registry] for a node that knows the layout of its cluster. current may return nil.
-func RegistryAt(current func() *layout.Layout) *reprise.Registry {
+// Registry returns a registry with the code of schedules. current returns the layout of the cluster, or nil.
+func Registry(current func() *layout.Layout) *reprise.Registry {
 	r := reprise.NewRegistry()
 	known := &calendars{}
 	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
 		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of}
 		if l := current(); l != nil {
-			env.Level7, env.Restored = l.FormatLevel >= history.EditionLevel, l.Restored
+			env.Restored = l.Restored
 		}
 		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came
@@ -46,13 +42,11 @@ func RegistryAt(current func() *layout.Layout) *reprise.Registry {
 	reprise.Bind(r, wake, func(e *reprise.EntityContext, s *schedule.State, w schedule.WakeUp) (reprise.None, error) {
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Woken(env, w.Number) })
 	})
-	reprise.Bind(r, ended, func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
+	runEnded := func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Ended(env, o) })
-	})
-	reprise.Bind(r, ended2, func(e *reprise.EntityContext, s *schedule.State, o reprise.Outcome) (reprise.None, error) {
-		s.Edition2 = true
-		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Ended(env, o) })
-	})
+	}
+	reprise.Bind(r, ended, runEnded)
+	reprise.Bind(r, ended2, runEnded)
 	reprise.Bind(r, reopened, func(e *reprise.EntityContext, s *schedule.State, again schedule.Run) (reprise.None, error) {
 		return run(e, s, func(env schedule.Env) schedule.Effects { return s.Reopened(env, again) })
 	})
@@ -92,7 +86,7 @@ func carryOut(e *reprise.EntityContext, s *schedule.State, env schedule.Env, eff
 func launch(e *reprise.EntityContext, effects schedule.Effects) (refused []schedule.Refusal) {
 	for _, r := range effects.Start {
 		opts := []reprise.ChildOption{
-			reprise.ChildID(r.Instance), reprise.ChildVersion(r.Target.Version), reprise.ChildTags(r.Tags), reprise.TellEnd(ended.Name()),
+			reprise.ChildID(r.Instance), reprise.ChildVersion(r.Target.Version), reprise.ChildTags(r.Tags), reprise.TellEndTo(ended),
 		}
 		_, err := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](r.Target.Orchestration).StartDetached(e, reprise.Raw(r.Input), opts...)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -27,7 +28,7 @@ type host struct {
 
 // newHost creates a schedule at noon.
 func newHost(t *testing.T, spec schedule.Spec) *host {
-	h := &host{t: t, info: reprise.EntityInfo{Entity: schedule.EntityID("n"), Now: noon, MayFollow: true}}
+	h := &host{t: t, info: reprise.EntityInfo{Entity: schedule.EntityID("n"), Now: noon}}
 	h.change(schedule.Command{Action: schedule.Create, Spec: &spec})
 	return h
 }
@@ -39,7 +40,7 @@ func (h *host) change(c schedule.Command) schedule.Answer {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	code, _ := Registry().Entity(schedule.EntityName)
+	code, _ := Registry(func() *layout.Layout { return nil }).Entity(schedule.EntityName)
 	run := code.Begin(h.info, h.stored)
 	run.Do(change.Name(), history.Trace{}, input)
 	batch := run.Batch()
@@ -113,5 +114,23 @@ func TestFullEntity(t *testing.T) {
 	h.change(schedule.Command{Action: schedule.Backfill, From: noon.Add(-24 * time.Hour), To: noon})
 	if h.wakes != 1 {
 		t.Errorf("one step sent %d wake-ups", h.wakes)
+	}
+}
+
+// Release 0.6 stores and sends fields that mean nothing here. A schedule must not wait for code that knows them.
+func TestFieldsOfThePreviousRelease(t *testing.T) {
+	const spec = `{"name":"n","cron":"@hourly","target":{"orchestration":"report"},"keepLastResult":true}`
+	h := newHost(t, schedule.Spec{Name: "n", Cron: "@hourly", Target: schedule.Target{Orchestration: "report"}})
+	h.stored = append(history.Payload(`{"edition2":true,`), h.stored[1:]...)
+	code, _ := Registry(func() *layout.Layout { return nil }).Entity(schedule.EntityName)
+	run := code.Begin(h.info, h.stored)
+	run.Do(change.Name(), history.Trace{}, history.Payload(`{"request":"r","action":"replace","spec":`+spec+`}`))
+	batch := run.Batch()
+	var s schedule.State
+	if len(batch.Results) != 1 || batch.Results[0].Failure != nil || json.Unmarshal(batch.State, &s) != nil {
+		t.Fatalf("%+v", batch)
+	}
+	if a, found := s.Answer("r"); !found || a.Error != "" {
+		t.Errorf("the answer is %+v; found: %v", a, found)
 	}
 }

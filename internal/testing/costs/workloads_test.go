@@ -44,7 +44,7 @@ var (
 )
 
 func newRegistry() *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(quiet))
+	r := reprise.NewRegistry(reprise.WithLogger(quiet))
 	reprise.Bind(r, sequence, func(o *reprise.Orchestration, in value) (value, error) {
 		at := value{Pad: in.Pad}
 		for range in.N {
