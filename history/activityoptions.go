@@ -33,13 +33,13 @@ type TaskOptions struct {
 	Limiter *LimiterUse `msgpack:",omitempty"`
 	// Envelope: a Durable Task worker gets the input in a JSON object, beside the key and the token of the attempt.
 	// Refused, if it is set, is the outcome of the call, which has no attempt. Only the calls of such workers have
-	// these two, and they need [EffectsLevel].
+	// these two.
 	Envelope bool     `msgpack:",omitempty" json:",omitempty"`
 	Refused  *Failure `msgpack:",omitempty" json:",omitempty"`
 	// Caller is the [Episode].Release that has called the activity, if that matters. Only a leader sets it, for its
 	// dispatcher. It is no part of an event.
 	Caller uint64 `msgpack:"-" json:"-"`
-	// Home names that release for each call of edition 2 on a Go worker. It is no part of an event either.
+	// Home names that release for each call on a Go worker, except under old rules. It is no part of an event either.
 	Home string `msgpack:"-" json:"-"`
 }
 

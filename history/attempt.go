@@ -21,8 +21,7 @@ type Attempt struct {
 	Error string
 	// Retry is the end of the back-off that followed. Zero: there was none.
 	Retry time.Time
-	// Release names the release of the user's code that ran it; empty if it has no name, or has not reported an end. It needs
-	// [EditionLevel].
+	// Release names the release of the user's code that ran it; empty if it has no name, or has not reported an end.
 	Release string
 }
 
@@ -36,7 +35,7 @@ func (a *Attempt) fields(c *pack.Codec) {
 	c.Time(&a.Retry)
 }
 
-// hostField stores Node and Release in one text. Go workers of release 0.5 would refuse an event with one more field.
+// hostField stores Node and Release in one text.
 func (a *Attempt) hostField(c *pack.Codec) {
 	const separator = "\x00"
 	host := a.Node

@@ -8,7 +8,7 @@ import (
 )
 
 // Canary gives one release of the Go workers of a task hub a share of the new runs. While it is set, a run stays with
-// the release that began it. The zero value is no canary. It needs [EffectsLevel].
+// the release that began it. The zero value is no canary.
 type Canary struct {
 	// Release is the [GoWorker.ShortProgram] of its workers.
 	Release string `json:"release"`

@@ -125,7 +125,8 @@ func (c Cause) Withheld() bool {
 	return c.Kind == WaitsForCode && c.WithCode().Code == string(reason.Withheld)
 }
 
-// WithCode returns the cause with Code, Subject and NeedsPerson. Nodes of release 0.4 send none of them.
+// WithCode returns the cause with Code, Subject and NeedsPerson. Where they are missing, it derives them from the
+// state and the reason.
 func (c Cause) WithCode() Cause {
 	r := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}
 	switch {

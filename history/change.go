@@ -22,7 +22,7 @@ type Change struct {
 	NewIDs bool `json:",omitempty"`
 	// Undone says what happens to steps that a saga has undone. It is for [Rewind].
 	Undone Undone `json:",omitempty" msgpack:",omitempty"`
-	// Guard makes a [Rewind] guarded, and has the operator's decisions.
+	// Guard has the operator's choices for a [Rewind]; nil: there are none.
 	Guard *Guard `json:",omitempty" msgpack:",omitempty"`
 }
 

@@ -9,8 +9,7 @@ import (
 )
 
 // CodeRetry is a step that has failed, and that the code of its orchestrator tries again. The history has only
-// a timer or a new step for that. It is mostly for people. A queue also learns from it that a child is a retry,
-// which a Go worker of release 0.4 tells in no other way.
+// a timer or a new step for that. It is mostly for people. A queue also learns from it that a child is a retry.
 type CodeRetry struct {
 	// Kind is [WaitsForActivity], [WaitsForChild] or [WaitsForEntity].
 	Kind WaitKind
@@ -24,7 +23,7 @@ type CodeRetry struct {
 	// First is when the first attempt was decided. Due is when the timer fires; zero: it has fired.
 	First, Due  time.Time
 	LastFailure string
-	// Failures counts the failed attempts that have not asked for a wait. It needs [EditionLevel].
+	// Failures counts the failed attempts that have not asked for a wait.
 	Failures int `msgpack:",omitempty" json:",omitempty"`
 }
 
@@ -74,5 +73,5 @@ func (f *Failure) Brief() string {
 	default:
 		text = fmt.Sprintf("%s: %s", f.Type, f.Message)
 	}
-	return strings.ToValidUTF8(Shorten(text, 200), "\uFFFD") + f.WaitNote() // a node of release 0.3 cannot send other texts
+	return strings.ToValidUTF8(Shorten(text, 200), "\uFFFD") + f.WaitNote()
 }

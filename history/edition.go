@@ -7,12 +7,12 @@ import (
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
-// EditionRecord returns the decision with which an execution begins from edition 2 on. It needs [EditionLevel].
+// EditionRecord returns the decision with which an execution begins. A Go run whose history lacks it has old rules.
 func EditionRecord(edition int) *PatchApplied {
 	return &PatchApplied{Patch: patches.Edition + strconv.Itoa(edition)}
 }
 
-// EditionOf returns the edition if a decision is an [EditionRecord], and otherwise 0.
+// EditionOf returns the number of the rules if a decision is an [EditionRecord], and otherwise 0.
 func EditionOf(decision Body) int {
 	if p, ok := decision.(*PatchApplied); ok && strings.HasPrefix(p.Patch, patches.Edition) {
 		if n, err := strconv.Atoi(p.Patch[len(patches.Edition):]); err == nil && n >= 2 {
@@ -22,7 +22,8 @@ func EditionOf(decision Body) int {
 	return 0
 }
 
-// EditionIn returns the edition that some events record, or 0. Only the first decision of an execution can do that.
+// EditionIn returns the number of the rules that some events record, or 0. Only the first decision of an execution can
+// do that.
 func EditionIn(events []Event) int {
 	for _, e := range events {
 		if e.ID == 0 {

@@ -63,7 +63,7 @@ type Batch struct {
 	Writer uint64
 	// KeepsWriter says that an older release has at most given the state a new key, and so is not its writer.
 	KeepsWriter bool
-	// KeepsEvents says that code of edition 2 has sent the events, so that those which find no open run are kept.
+	// KeepsEvents says that the events which find no open run are kept. Only a node or worker of release 0.6 leaves it out.
 	KeepsEvents bool
 	// Postponed, if set, is called when there is no room yet for what the run has sent. The executor is asked for
 	// the same operations later, and need not run them again. It must not block.

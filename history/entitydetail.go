@@ -16,15 +16,13 @@ type EntityDetail struct {
 	// the first [MaxQueuedOperations].
 	Queue, Scheduled            []QueuedOperation
 	QueueLength, ScheduledCount int64
-	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all, or
-	// the cluster is not upgraded to release 0.3. In the second case, ScheduledCount is unknown.
+	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all.
 	Incomplete bool
 	// Failed has the kept signals whose operations have failed, the newest first. FailedCount includes older
 	// ones that are not kept. It begins again when none is kept.
 	Failed      []FailedSignal
 	FailedCount int64
-	// Parked says why the entity runs no operations. It is empty if the entity is not parked, or if a node
-	// before release 0.4 answers.
+	// Parked says why the entity runs no operations. It is empty if the entity is not parked.
 	Parked string
 	// Causes say why its operations do not run, with the code of each reason.
 	Causes []Cause `msgpack:"-"`

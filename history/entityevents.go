@@ -33,7 +33,7 @@ type (
 		// Caller is where the answer goes. It is only set at the entity.
 		Caller *ParentInstance
 		// Request and Sent identify the request of a client, which gets the answer. Then Caller
-		// is nil. They are only set at the entity, from format level 5 on.
+		// is nil. They are only set at the entity.
 		Request string
 		Sent    time.Time
 	}

@@ -38,16 +38,17 @@ type Episode struct {
 	// CarriedUpdates are the updates that the code has not seen.
 	CarriedUpdates []*UpdateRequested
 	// EventsBefore says for each of the first CarriedUpdates how many of Carried have arrived before it. The other
-	// updates follow all events. It needs [EditionLevel].
+	// updates follow all events.
 	EventsBefore []int
-	// CarriedAt says when each of [Episode.CarriedMessages] has arrived. It is empty before edition 2.
+	// CarriedAt says when each of [Episode.CarriedMessages] has arrived. It is empty under old rules.
 	CarriedAt []time.Time
 	// Updates are the names of the updates that the code handles, sorted and without
 	// duplicates.
 	Updates []string
 	// Unrecorded are the updates among the arrived events that must not be recorded, in
 	// their order. If the episode is [Episode.Paused], the events that the code has not reached are among them.
-	// If it continues as new in edition 2, so are the external events behind an update that the code has not reached.
+	// If it continues as new, so are the external events behind an update that the code has not reached, except under old
+	// rules.
 	Unrecorded []UnrecordedUpdate
 	// Refused is true if the execution had exceeded a limit, and may now undo its steps.
 	Refused bool
@@ -71,25 +72,25 @@ type Episode struct {
 	// UnseenResults counts the results with a [WriterNote] that arrived in this episode, but after the end of the code.
 	UnseenResults int
 	// Unread counts the events that waits have taken, but that the code has not looked at. OldestUnread lists them like
-	// Untaken. They need [EffectsLevel]. After the end, Buffered has them.
+	// Untaken. After the end, Buffered has them.
 	Unread       int
 	OldestUnread []Untaken
-	// Left are the events that Buffered and Unread count; nil if there are none, and at the end. It needs [EffectsLevel].
+	// Left are the events that Buffered and Unread count; nil if there are none, and at the end.
 	Left *LeftEvents
-	// Guarded gives a first episode [Note].Guarded if it has no step to carry that. It needs [EffectsLevel].
+	// Guarded gives a first episode [Note].Guarded if it has no step to carry that.
 	Guarded bool
 	// ToCheck are the newest steps that a person must check. InForce are open calls with an unclear attempt, and steps
 	// that sagas would undo; they stay if the execution is ended without its code.
-	// Both need [EditionLevel], and are not changed in place.
+	// Neither is changed in place.
 	ToCheck, InForce []StepToCheck
-	// NextLocal needs [EditionLevel].
+	// NextLocal is set if the episode has paused before an attempt of a local activity that a guard must allow.
 	NextLocal *NextLocal
 	// Unseen are the recorded events and updates that the code has not seen: those of this episode, and at the end
-	// all. They are left out if none of them can move on to the next run. From edition 2 on, an episode before the end
-	// also has the unseen updates of earlier ones; see [MaxUnseenUpdates]. It needs [EditionLevel].
+	// all. They are left out if none of them can move on to the next run. Except under old rules, an episode before the
+	// end also has the unseen updates of earlier ones; see [MaxUnseenUpdates].
 	Unseen Unseen
 	// Backlog has the names with a large share of what Buffered counts, and then one entry without a name. It is empty
-	// while little waits. It needs [EditionLevel].
+	// while little waits.
 	Backlog []Untaken
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.

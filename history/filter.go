@@ -30,10 +30,10 @@ type Filter struct {
 	Changed   Period
 	Completed Period // selects only orchestrations that have ended
 
-	// Where has more conditions on tags; all must hold. They need format level 6.
+	// Where has more conditions on tags; all must hold.
 	Where []TagCondition `json:",omitempty"`
 	// Release selects orchestrations of which this release of your code has run a turn, an attempt or a child. It is a
-	// name from worker.WithProgram, or the Program of a node. It needs format level 7.
+	// name from worker.WithProgram, or the Program of a node.
 	//
 	// A run records the release of its last turn, and up to 16 others. They stay through a rewind and continue-as-new.
 	// A Go worker without a name counts under the 12 digits that "reprise releases" shows. No release is recorded for

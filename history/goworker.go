@@ -21,19 +21,19 @@ type GoWorker struct {
 	Versions []string `msgpack:",omitempty"`
 	// ActivityLimits has the limits of those of its activities that have any.
 	ActivityLimits map[string]ActivityLimits `msgpack:",omitempty"`
-	// Shapes has a hash of the state's type for each of its entities. Release 0.4 sends none.
+	// Shapes has a hash of the state's type for each of its entities.
 	Shapes map[string]uint64 `msgpack:",omitempty"`
-	// Inputs is empty for release 0.4.
+	// Inputs has the input types of its code.
 	Inputs Inputs `msgpack:",omitempty"`
-	// CutOff describes some of the work during which its connection keeps ending. Release 0.4 sends none.
+	// CutOff describes some of the work during which its connection keeps ending.
 	CutOff map[string]string `msgpack:",omitempty"`
 	// Spans is set if it takes the spans of its task hub.
 	Spans bool `msgpack:",omitempty"`
 	// Stopping is set if it takes no new work.
 	Stopping bool `msgpack:",omitempty"`
-	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn. It needs [EditionLevel].
+	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn.
 	Withdrawn bool `msgpack:",omitempty" json:",omitempty"`
-	// Sides are its connections to other nodes than [Worker].Node. They need [EditionLevel].
+	// Sides are its connections to other nodes than [Worker].Node.
 	Sides []SideConnection `msgpack:",omitempty" json:"-"`
 }
 
@@ -50,7 +50,7 @@ type Inputs struct {
 	Activities map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Orchestrators has a version under "name@version".
 	Orchestrators map[string]string `msgpack:",omitempty" json:",omitempty"`
-	// Messages has the fields of the events and updates that the process declares. Release 0.5 sends none.
+	// Messages has the fields of the events and updates that the process declares.
 	Messages map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Checked is set if the code refuses an input of which it would drop a field.
 	Checked bool `msgpack:",omitempty" json:",omitempty"`

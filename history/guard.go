@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// Guard makes a rewind guarded: the run must ask again for the steps that have acted, before it causes new effects.
-// Otherwise it parks until other code is deployed, or an operator decides. Runs of edition 2 are always guarded.
-// It needs [EditionLevel].
+// Guard has an operator's choices for a rewind; nil: there are none. Every rewind is guarded: the run must ask again for
+// the steps that have acted, before it causes new effects. Otherwise it parks until other code is deployed, or an operator
+// decides.
 //
 // A run that still claims its steps takes further decisions by another rewind.
 type Guard struct {
@@ -88,12 +88,9 @@ func (g *Guard) With(more ...Decision) *Guard {
 	return with
 }
 
-// ForChildren returns the guard of the sub-orchestrations.
+// ForChildren returns the guard of the sub-orchestrations. It is never nil.
 func (g *Guard) ForChildren() *Guard {
-	if g == nil {
-		return nil
-	}
-	return &Guard{Decisions: slices.DeleteFunc(slices.Clone(g.Decisions), Decision.HasNumber)}
+	return &Guard{Decisions: slices.DeleteFunc(g.With().Decisions, Decision.HasNumber)}
 }
 
 // Validate reports what is wrong with a guard.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -23,18 +24,21 @@ type HubSettings struct {
 	// EncryptTo has the public keys of age for which the archive is encrypted, separated by spaces. Empty: it
 	// is plain.
 	EncryptTo string `json:"encryptTo,omitempty"`
-	// ParkNondeterministic parks an orchestration that one of Microsoft's SDKs wants to fail because its code does not
-	// fit the history.
-	ParkNondeterministic bool `json:"parkNondeterministic,omitempty"`
 	// KeepExecutions is how many earlier executions an instance keeps when it continues as new, up to
 	// [MaxKeepExecutions]. 0: their histories are deleted, unless they have a [StepToCheck].
 	KeepExecutions int `json:"keepExecutions,omitempty"`
 	// Canary has calls of its own. A change of the other settings ignores it.
 	Canary Canary `json:"canary,omitzero"`
-	// Edition is 0 or 2, and applies to Microsoft's SDKs; Go code has its own. Edition 2 includes ParkNondeterministic,
-	// guards rewinds, and gives a worker that stops time to finish its work. A start replaces an ended instance only if
-	// it asks for that. It needs [EditionLevel].
-	Edition int `json:"edition,omitempty"`
+}
+
+// MarshalJSON writes the form in which nodes store and send the settings. It has a constant without which a node of
+// release 0.6 would not protect the runs of Microsoft's SDKs.
+func (s HubSettings) MarshalJSON() ([]byte, error) {
+	type plain HubSettings
+	return json.Marshal(struct {
+		plain
+		Edition int `json:"edition"`
+	}{plain(s), 2})
 }
 
 // Retention says for how long ended instances stay, by their status. 0: until somebody purges them.
@@ -80,14 +84,15 @@ const (
 	HubOpenInstances        HubField = "open_instances"
 	HubStoredBytes          HubField = "stored_bytes"
 	HubConcurrentActivities HubField = "concurrent_activities"
-	HubParkNondeterministic HubField = "park_nondeterministic"
 	HubKeepExecutions       HubField = "keep_executions"
-	HubEdition              HubField = "edition"
 )
 
 // With returns the settings with some fields of others.
 func (s HubSettings) With(others HubSettings, fields ...HubField) (HubSettings, error) {
 	for _, field := range fields {
+		if field == "edition" || field == "park_nondeterministic" { // a client of release 0.6 names them to replace all settings
+			continue
+		}
 		i := slices.IndexFunc(hubsettings.Table, func(row hubsettings.Setting) bool { return row.Name == string(field) })
 		if i < 0 {
 			return s, fmt.Errorf("task hubs have no setting %.40q", string(field))
@@ -148,8 +153,6 @@ func (s HubSettings) Check() error {
 		return errors.New("a limit is negative; 0 is no limit")
 	case s.KeepExecutions < 0 || s.KeepExecutions > MaxKeepExecutions:
 		return fmt.Errorf("cannot keep %d earlier executions; want 0 to %d", s.KeepExecutions, MaxKeepExecutions)
-	case s.Edition != 0 && s.Edition != 2:
-		return fmt.Errorf("task hubs have no edition %d; want 2, or 0 for none", s.Edition)
 	case len(s.Archive) > maxArchiveBytes:
 		return fmt.Errorf("the path of the archive has %d bytes; at most %d are allowed", len(s.Archive), maxArchiveBytes)
 	case s.Archive != "" && !filepath.IsAbs(s.Archive) && !strings.Contains(s.Archive, "://"):

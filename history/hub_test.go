@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"reflect"
 	"slices"
 	"testing"
@@ -25,9 +26,6 @@ func TestEachHubSettingHasARow(t *testing.T) {
 	collect("", reflect.TypeFor[HubSettings]())
 	for _, row := range hubsettings.Table {
 		rows = append(rows, row.Field)
-		if (row.Level == 0) != (row.Release == "") || (row.Level == 0) != (row.Feature == "") {
-			t.Errorf("%s: Level, Release and Feature go together", row.Name)
-		}
 	}
 	slices.Sort(fields)
 	if slices.Sort(rows); !slices.Equal(rows, fields) {
@@ -43,5 +41,19 @@ func TestHubSettingsChangeOnlyNamedFields(t *testing.T) {
 	}
 	if _, err := before.With(HubSettings{Deleted: true}, "deleted"); err == nil {
 		t.Error("a field that is no setting was accepted")
+	}
+}
+
+func TestHubSettingsFitRelease06(t *testing.T) {
+	var s HubSettings
+	const old = `{"retain":{"failed":2},"limits":{},"parkNondeterministic":true,"edition":2}`
+	if err := json.Unmarshal([]byte(old), &s); err != nil || s != (HubSettings{Retain: Retention{Failed: 2}}) {
+		t.Errorf("read %+v, %v", s, err)
+	}
+	if got, err := json.Marshal(HubSettings{}); err != nil || string(got) != `{"retain":{},"limits":{},"edition":2}` {
+		t.Errorf("wrote %s, %v", got, err)
+	}
+	if got, err := s.With(HubSettings{Archive: "/a"}, "park_nondeterministic", HubArchive, "edition"); err != nil || got.Archive != "/a" {
+		t.Errorf("with the names that a client of 0.6 sends: %+v, %v", got, err)
 	}
 }

@@ -13,7 +13,7 @@ const (
 )
 
 // LocalBegins returns the patch that ends an episode just before an attempt of a local activity. The attempt runs
-// when that episode is committed. It needs [EffectsLevel]. A very long name is cut.
+// when that episode is committed. A very long name is cut.
 func LocalBegins(activity string) string { return cutPatch(localBegins + activity) }
 
 func cutPatch(patch string) string {
@@ -28,8 +28,8 @@ func BeginsLocal(decision Body) (activity string, ok bool) {
 	return "", false
 }
 
-// LooksFor returns the patch that ends an episode to fetch the events of a name from the inbox: a look. It needs
-// [EffectsLevel]. A very long name is cut.
+// LooksFor returns the patch that ends an episode to fetch the events of a name from the inbox: a look. A very
+// long name is cut.
 func LooksFor(event string) string { return cutPatch(looksFor + EventName(event)) }
 
 // IsLook reports whether a decision is the patch of [LooksFor], and for which event.
@@ -47,7 +47,7 @@ func Finds(look string, e Event) bool {
 }
 
 // TurnFull returns the patch that ends an episode that has no room for the input of the next step, which may have no
-// name. It needs [EffectsLevel].
+// name.
 func TurnFull(step string) string { return cutPatch(turnFull + step) }
 
 // IsTurnFull reports whether a decision is the patch of [TurnFull].

@@ -11,7 +11,7 @@ import (
 )
 
 // Note is what an event says for sagas, rewinds and forks. The code never sees it. It stands in [Event].Extra, which
-// older programs pass on, so they can still run the execution. It needs [EffectsLevel].
+// older programs pass on, so they can still run the execution.
 //
 // A note on [ExecutionCompleted] says that no decision before it lacks its note.
 type Note struct {
@@ -19,8 +19,8 @@ type Note struct {
 	Undo *UndoNote
 	// Local is set on a [LocalTaskRun].
 	Local *LocalNote
-	// Strays is set on the outcome of a sub-orchestration. From [EditionLevel] on, it is also set on the success of an
-	// activity whose earlier attempt may still run.
+	// Strays is set on the outcome of a sub-orchestration. It is also set on the success of an activity
+	// whose earlier attempt may still run.
 	Strays []Stray
 	// InSaga is set on the start of a child if a saga has begun a step before.
 	InSaga bool
@@ -34,9 +34,9 @@ type Note struct {
 	Writer *WriterNote
 	// With is the start that comes with an event or an update, or the event that comes with a start.
 	With Body
-	// Timeout is that of such a start. It counts from when the start is carried out, and needs [EditionLevel].
+	// Timeout is that of such a start. It counts from when the start is carried out.
 	Timeout time.Duration
-	// Moved is set beside the start of an event that has come from the run before. It needs [EditionLevel].
+	// Moved is set beside the start of an event that has come from the run before.
 	Moved bool
 	// Left is set on a recorded [OrchestratorStarted]. It is that of the [Episode].
 	Left *LeftEvents
@@ -44,10 +44,10 @@ type Note struct {
 	Timer string
 	// Caller is set on the message with the start of a child: the [Episode].Release that has started it.
 	Caller uint64
-	// Home names that release, if the parent has edition 2 and runs on a Go worker. It needs [EditionLevel].
+	// Home names that release, if the parent runs on a Go worker, and not under old rules.
 	Home string
-	// ClockRead is set on the first step, message or end after the code has read the clock. It is the position in the
-	// history, from 1, of the episode that has done so last.
+	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. Only releases up to
+	// 0.6 write it, on the first step, message or end after that.
 	ClockRead int64
 	// Recalled is set on a decision whose input a replay needs, for a retry or an undo. Go code sets it only for a large one.
 	Recalled bool
@@ -56,40 +56,40 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
-	// Guarded says that a rewind is to be refused if it might double an effect. It is set on a failed end. Because
-	// the server may end the run instead, it is also set on an undo, on an activity with AtMostOnce, and on the first step
-	// or message: that of the run, and that after a step has failed or was canceled. It also refuses a fork, for which
-	// the [OrchestratorStarted] of a first episode without a step has it, too.
+	// Guarded makes a node of release 0.6 refuse a fork, as this release does for every run. It is set on the first step
+	// or message, on a failed end, and on the [OrchestratorStarted] of a first episode without a step. Releases up to 0.6
+	// have also set it on an undo, on an activity with AtMostOnce, and on the first step or message after a step has
+	// failed or was canceled.
 	Guarded bool
 	// GaveUp is set on a failed end if the code has needed further episodes or steps to end its work. It is the position
-	// of the episode in which it failed, like ClockRead. It needs [EditionLevel].
+	// of the episode in which it failed, like ClockRead.
 	GaveUp int64
-	// Releases is set on the outcome of a sub-orchestration: the named releases that have worked for it. It needs [EditionLevel].
+	// Releases is set on the outcome of a sub-orchestration: the named releases that have worked for it.
 	Releases []string
 	// Refuses is set on an [UpdateCompleted] if the code has never taken the update, also not before a rewind. No rewind
-	// takes that reply back. It needs [EditionLevel].
+	// takes that reply back.
 	Refuses bool
-	// Published is set on a recorded [OrchestratorStarted] of edition 2. It has the items that the episode has published,
-	// and those from before a rewind that it has repeated.
+	// Published is set on a recorded [OrchestratorStarted], except under old rules. It has the items that the episode has
+	// published, and those from before a rewind that it has repeated.
 	Published []ItemSpan
 	// Returned is set on an [OrchestratorStarted], and is not recorded. So many events behind it are those that a rewind
 	// has put back into the inbox. Again is set on an old outcome that the code gets later, and on a pause of code that
-	// either has woken. Both are only set if the rewind has kept items of streams, and need [EditionLevel].
+	// either has woken. Both are only set if the rewind has kept items of streams.
 	Returned int
 	Again    bool
 	// Unlisted is set on a [TaskScheduled] that the leader does not add to the steps to check at a forced end: its effect
-	// does not matter, or [Episode].InForce only counts it. It needs [EditionLevel].
+	// does not matter, or [Episode].InForce only counts it.
 	Unlisted bool
-	// Overdue is set on a [TimerCreated] whose time had passed by that much. It needs [EditionLevel].
+	// Overdue is set on a [TimerCreated] whose time had passed by that much.
 	Overdue time.Duration
-	// Overrun is set on the [ExecutionCancelRequested] for a run that has exceeded a limit. It needs [EditionLevel].
+	// Overrun is set on the [ExecutionCancelRequested] for a run that has exceeded a limit.
 	Overrun bool
 
 	// The other fields are for [ExecutionRewound].
 
 	Undone Undone
-	// Guard is set if the rewind is guarded, and on the first [OrchestratorStarted] after further decisions. It needs
-	// [EditionLevel].
+	// Guard is set for a rewind, unless an older release has made it without one. It is also set on
+	// the first [OrchestratorStarted] after further decisions.
 	Guard *Guard
 	// Removed are the steps that the rewind has taken out of the history, oldest first, and the earlier rewinds
 	// between them. MoreRemoved counts those for which there was no room.
@@ -98,7 +98,7 @@ type Note struct {
 	// Times are those of the episodes that this rewind and earlier ones have removed, up to [MaxRewoundTimes].
 	Times []EpisodeTime
 	// RefusedUpdates are the updates before this event whose refusals the history has lost, oldest first. The code does
-	// not get them. It needs [EditionLevel].
+	// not get them.
 	RefusedUpdates []UpdateNumber
 }
 
@@ -228,7 +228,7 @@ func (e Event) cutNote() (note, rest []byte, ok bool) {
 	return field[read:][:size], field[read:][size:], true
 }
 
-// Note returns the note of the event, or the zero value. From [EditionLevel] on, other fields may follow it in Extra.
+// Note returns the note of the event, or the zero value. Other fields may follow it in Extra.
 func (e Event) Note() (n Note, err error) {
 	if !e.HasNote() {
 		return n, nil

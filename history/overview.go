@@ -1,7 +1,6 @@
 package history
 
 import (
-	"fmt"
 	"strings"
 	"time"
 )
@@ -21,8 +20,7 @@ type Overview struct {
 	// NodeProblems say which nodes are down, or have a full disk, a wrong clock or a damaged replica.
 	// They also say how many requests for the task hub were refused under load.
 	NodeProblems []string
-	// LastHour has [TrendMinutes] minutes, the current one last. It is empty if the node that answers is of
-	// release 0.3.
+	// LastHour has [TrendMinutes] minutes, the current one last.
 	LastHour []Minute
 }
 
@@ -104,23 +102,14 @@ type CodeUse struct {
 	AtLeast bool `json:"atLeast"`
 	// Workers counts the connected workers that run it.
 	Workers int `json:"workers,omitempty" msgpack:"-"`
-	// Edition2 counts the open ones of edition 2. NoEdition counts those that have not begun, or whose code is not in
-	// Go. The others have edition 0 or 1.
+	// Edition2 counts the open ones whose history records their rules. NoEdition counts the others that have not begun,
+	// or whose code is not in Go. Use [CodeUse.OldRules] for the rest.
 	Edition2  int64 `json:"edition2,omitempty" msgpack:",omitempty"`
 	NoEdition int64 `json:"noEdition,omitempty" msgpack:",omitempty"`
 	// Schedules counts the schedules that will start it, also paused ones.
 	Schedules int64 `json:"schedules,omitempty" msgpack:"-"`
 }
 
-// Editions says for people which editions have open runs. It is empty if none has.
-func (u CodeUse) Editions() string {
-	switch earlier := u.Open - u.Edition2 - u.NoEdition; {
-	case earlier > 0 && u.Edition2 > 0:
-		return fmt.Sprintf("0 or 1 (%d open), 2 (%d open)", earlier, u.Edition2)
-	case earlier > 0:
-		return "0 or 1"
-	case u.Edition2 > 0:
-		return "2"
-	}
-	return ""
-}
+// OldRules returns how many of the open runs are Go runs that began under old rules. Each keeps them until it ends or
+// continues as new.
+func (u CodeUse) OldRules() int64 { return max(u.Open-u.Edition2-u.NoEdition, 0) }

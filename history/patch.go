@@ -15,11 +15,5 @@ func (b *PatchApplied) fields(c *pack.Codec) {
 
 func (b *PatchApplied) describe(l *line) { l.quoted("", b.Patch) }
 
-// EffectsLevel is the first format level with the forms that say which steps have begun, returned or were undone.
-const EffectsLevel = 6
-
-// EditionLevel is the first format level with edition 2: its record, [TaskCancelRequested] and [StepToCheck].
-const EditionLevel = 7
-
 // NewestLevel is the format level of this release.
 const NewestLevel = 8

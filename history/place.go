@@ -37,7 +37,7 @@ type (
 		// Failure is the reason of a [QueueRefuse].
 		Failure *Failure
 
-		// Ordered is set from [EffectsLevel] on. Only then are the next fields stored.
+		// Ordered is missing in messages that a release before 0.5 has written. Only with it are the next fields stored.
 		Ordered bool
 		// For is the run, if the message comes from the instance that starts it, or goes through that one.
 		For InstanceID
@@ -72,7 +72,7 @@ type Ticket struct {
 // QueueOp says what a [QueueMessage] is. The numbers are stored.
 type QueueOp uint8
 
-// The operations; see [QueueOp.ForOwner]. Those from QueueConfirm on need [EffectsLevel].
+// The operations; see [QueueOp.ForOwner].
 const (
 	QueueAsk     QueueOp = 1  // the run wants a place
 	QueueRelease QueueOp = 2  // it does not hold or want the place any more

@@ -2,9 +2,10 @@ package history
 
 import "github.com/reprise-run/reprise/internal/pack"
 
-// Plan says what a rewind or a fork does with each step. For a run that still claims its steps after a guarded rewind,
+// Plan says what a rewind or a fork does with each step. For a run that still claims its steps after a rewind,
 // it has the steps that are not settled. All its codes are stable; later releases may add more.
 type Plan struct {
+	// Guarded is set for a rewind, and not for a fork.
 	Guarded bool      `json:"guarded"`
 	Stage   PlanStage `json:"stage"`
 	// Point says to where the run goes back. From is the number of that step or wait, if there is one.
@@ -131,7 +132,7 @@ type StepReason string
 // The reasons for [FateKeep].
 const (
 	ReasonResultKept    StepReason = "result-kept"
-	ReasonSameInput     StepReason = "same-input" // unguarded or ignored: it acts again if its input changes
+	ReasonSameInput     StepReason = "same-input" // ignored: it acts again if its input changes
 	ReasonAwaited       StepReason = "awaited"    // a child that has not ended
 	ReasonStaysFailed   StepReason = "stays-failed"
 	ReasonReplaced      StepReason = "replaced" // a child that stays failed, because another run has its ID
@@ -184,20 +185,18 @@ const (
 	ObjectionStreams     Objection = "streams"     // streams would get their items again
 	ObjectionFork        Objection = "fork"        // a fork repeats the later steps of its original
 	ObjectionLaterRun    Objection = "later-run"   // a later run of its schedule has completed, and may have done its work
-	// ObjectionUnguarded says that a step might act twice. A [Guard] overcomes it safely.
-	ObjectionUnguarded Objection = "unguarded"
 )
 
 // Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
 func (o Objection) Overrulable() bool {
 	switch o {
-	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionTakenID, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun, ObjectionUnguarded:
+	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionTakenID, ObjectionCanceled, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionLaterRun:
 		return true
 	}
 	return false
 }
 
-// ObjectionParent refuses the guarded rewind of a child alone: its parent has got the failure, and may have replaced the
+// ObjectionParent refuses the rewind of a child alone: its parent has got the failure, and may have replaced the
 // child. [RunAgain] for the name of the child's orchestrator overrules it.
 const ObjectionParent Objection = "parent"
 
@@ -209,10 +208,9 @@ const ObjectionNoResult Objection = "no-result"
 const (
 	ObjectionLock      Objection = "lock" // it has failed in a critical section
 	ObjectionTooLarge  Objection = "too-large"
-	ObjectionDisplaced Objection = "displaced"  // its queue would not take it back
-	ObjectionOverlap   Objection = "overlap"    // another run of its schedule is open
-	ObjectionFrom      Objection = "from"       // [Guard].From names no single failed step or expired wait
-	ObjectionOldWorker Objection = "old-worker" // a Go worker of release 0.5 could not guard it
+	ObjectionDisplaced Objection = "displaced" // its queue would not take it back
+	ObjectionOverlap   Objection = "overlap"   // another run of its schedule is open
+	ObjectionFrom      Objection = "from"      // [Guard].From names no single failed step or expired wait
 )
 
 func (s *PlannedStep) fields(c *pack.Codec) {

@@ -18,8 +18,7 @@ const (
 	FullWaits         WhenFull = 0 // the run waits
 	FullRefuses       WhenFull = 1 // the run is not started
 	FullCancelsOldest WhenFull = 2 // the oldest run of the key is canceled, and the new one waits for its end
-	// FullCancelsWithoutPlace is [FullCancelsOldest], and a run that has given its place up counts, too. It needs
-	// [EffectsLevel].
+	// FullCancelsWithoutPlace is [FullCancelsOldest], and a run that has given its place up counts, too.
 	FullCancelsWithoutPlace WhenFull = 3
 )
 

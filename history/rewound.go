@@ -54,8 +54,8 @@ func (b *ExecutionRewound) describe(l *line) {
 func RewoundExecution(e ExecutionID) ExecutionID { return derivedExecution(e, ":rewound") }
 
 // KeptChild is a child that was started before a rewind. A start with the same name and input gets its ID instead
-// of a new one. Its [KeptDecision] has the two. Older programs need their
-// [SubOrchestrationInstanceCreated.Fingerprint]; it is 0 if the cluster had none of these programs.
+// of a new one. Its [KeptDecision] has the two. Rewinds of releases before 0.4 have stored their
+// [SubOrchestrationInstanceCreated.Fingerprint] instead; otherwise it is 0.
 type KeptChild struct {
 	Instance    InstanceID
 	Fingerprint int64

@@ -1,7 +1,6 @@
 package history
 
-// StackQuery is a query that Go orchestrators answer, except those of release 0.4 and earlier. It returns a [Stack]
-// as JSON.
+// StackQuery is a query that Go orchestrators answer. It returns a [Stack] as JSON.
 const StackQuery = "reprise.stack"
 
 // Stack says where the code of an orchestration waits, and what it can be asked.

@@ -9,7 +9,7 @@ import (
 )
 
 // Strays are the functions that may outlive a sub-orchestration, because it or a descendant has gone on without
-// them. Its parent gets them in the [Note] of the outcome, and can wait for them. They need [EffectsLevel].
+// them. Its parent gets them in the [Note] of the outcome, and can wait for them.
 type Strays struct {
 	// asOf is the time from which their ages count. Only the ages mean something in another partition.
 	asOf time.Time

@@ -33,7 +33,7 @@ func ValidateTags(tags map[string]string) error {
 	return nil
 }
 
-// MaxMessageTagsBytes bounds the tags of an event or an update, which need [EffectsLevel].
+// MaxMessageTagsBytes bounds the tags of an event or an update.
 const MaxMessageTagsBytes = 1 << 10
 
 // ValidateMessageTags reports why an event or an update cannot have these tags.

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// TaskCancelRequested decides to ask an activity to end. It needs [EditionLevel]. The context of a running attempt is
+// TaskCancelRequested decides to ask an activity to end. The context of a running attempt is
 // canceled, and no attempt follows. The activity stays pending until it has one of these outcomes:
 //
 //   - What its function has returned, before the request or within the grace.

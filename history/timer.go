@@ -11,8 +11,7 @@ type (
 	// TimerCreated decides that a timer is to fire.
 	TimerCreated struct {
 		FireAt time.Time
-		// Step makes the timer a grace: it fires earlier when no function of the step runs any more. That
-		// needs [EffectsLevel].
+		// Step makes the timer a grace: it fires earlier when no function of the step runs any more.
 		Step *AwaitedStep
 	}
 

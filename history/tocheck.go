@@ -8,18 +8,19 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// StepToCheck is a step whose effect a person must check, because the code could not settle it. In edition 2, the
-// history of its execution is kept until a person dismisses it with Client.DismissChecks.
+// StepToCheck is a step whose effect a person must check, because the code could not settle it. The history of its
+// execution is kept until a person dismisses it with Client.DismissChecks.
 //
 // The status of an instance lists the newest 20 steps that its code has reported, 40 that a forced end such as a
 // termination has left, 20 that a rewind has taken back, and 20 of earlier executions. A last item counts the rest.
 //
-// A forced end lists the steps of open sagas. In edition 2, it also lists each activity that may have begun, and whose
-// outcome the code has not got, and an open critical section. It lists a function of Saga.Add only if the saga also has
-// a Step or a function of Saga.OnFailure, or has begun to undo.
+// A forced end lists the steps of open sagas. It also lists each activity that may have begun, and whose outcome the code
+// has not got, and an open critical section.
+//
+// For a run with old rules or of a plain SDK, a forced end lists only the steps of sagas, and retention does not wait.
 //
 // The list survives a continue-as-new, a restore, and a restart under the same ID. After a rewind or a fork, the next
-// turn lists the steps of the new history. A listed step that a guarded rewind takes back stays listed until the code
+// turn lists the steps of the new history. A listed step that a rewind takes back stays listed until the code
 // gets its outcome again. One that a rewind redoes stays until it is dismissed, because the effect of its old call may
 // still exist. A purge deletes the list with the instance.
 type StepToCheck struct {

@@ -26,7 +26,7 @@ type Worker struct {
 	// Filter says what it runs. Nil: every name that no Go program binds.
 	Filter *WorkFilter
 	// Names has the names of Filter as the worker spells them, sorted, for each kind. Nil: they are not known,
-	// as for clients, and for workers on nodes of release 0.3.
+	// as for clients.
 	Names *[WorkKinds][]string `msgpack:",omitempty"`
 	// Limits says how many work items of each kind it takes at a time, and Running how many it has. If it states no
 	// limit for activities, that number follows what it shows that it can do.
@@ -112,7 +112,7 @@ type WorkerState struct {
 	// Span covers all episodes in the traces of the SDK, from SpanBegan on. Empty: there is none.
 	Span      string
 	SpanBegan time.Time
-	// ReadsTags is set if the tags of its activities set their options. It needs [EffectsLevel].
+	// ReadsTags is set if the tags of its activities set their options.
 	ReadsTags bool `json:",omitempty" msgpack:",omitempty"`
 }
 

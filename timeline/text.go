@@ -54,8 +54,8 @@ func textOf(body history.Body, about topic) string {
 		if _, reason, ok := history.SkipsEvent(b); ok {
 			return "event skipped: " + reason
 		}
-		if edition := history.EditionOf(b); edition > 0 {
-			return "runs in edition " + strconv.Itoa(edition)
+		if history.EditionOf(b) > 0 {
+			return "rules of the run recorded"
 		}
 		if history.IsTurnFull(b) {
 			return "turn is full, and continues in the next one"

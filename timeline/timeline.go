@@ -111,6 +111,6 @@ type Total struct {
 	Phase string `json:"phase"`
 	// Took is the sum over all steps. Steps that overlap all count.
 	Took time.Duration `json:"tookNanoseconds"`
-	// Elapsed is for how long at least one step was in the phase. Nodes of release 0.4 leave it 0.
+	// Elapsed is for how long at least one step was in the phase.
 	Elapsed time.Duration `json:"elapsedNanoseconds,omitempty"`
 }

@@ -10,10 +10,6 @@ type Setting struct {
 	Name  string // its history.HubField, its field in the message TaskHubSettings and, with hyphens, its flag
 	Field string // in history.HubSettings
 	Help  string // of the flag
-	// Level is the format level that a value other than zero needs; 0: that of all settings. Errors then name the
-	// Release that has added the setting, and call it Feature.
-	Level            int
-	Release, Feature string
 }
 
 // Table has all settings. Add a new one at the end.
@@ -24,21 +20,17 @@ var Table = []Setting{
 	{Name: "retain_terminated", Field: "Retain.Terminated", Help: "for how long terminated orchestrations stay"},
 	{Name: "archive", Field: "Archive",
 		Help: "`directory`, s3://BUCKET/FOLDER or azblob://CONTAINER/FOLDER to which orchestrations are written before retention purges them; \"\": none"},
-	{Name: "encrypt_to", Field: "EncryptTo", Level: 5, Release: "0.4", Feature: "an encrypted archive",
+	{Name: "encrypt_to", Field: "EncryptTo",
 		Help: "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated; none: do not encrypt"},
 	{Name: "starts_per_second", Field: "Limits.StartsPerSecond", Help: "how many orchestrations clients may start a second; 0: no limit"},
 	{Name: "open_instances", Field: "Limits.OpenInstances", Help: "clients start no more while so many orchestrations have not ended; 0: no limit"},
 	{Name: "stored_bytes", Field: "Limits.StoredBytes",
 		Help: "clients start no more while histories and entities together have so many bytes, such as 10GiB; 0: no limit"},
 	{Name: "concurrent_activities", Field: "Limits.ConcurrentActivities", Help: "how many activities run at the same time, others wait; 0: no limit"},
-	{Name: "park_nondeterministic", Field: "ParkNondeterministic", Level: 6, Release: "0.5", Feature: "parking for nondeterminism errors",
-		Help: "park an orchestration that one of Microsoft's SDKs would fail because changed code does not fit its history; =false: let it fail"},
-	{Name: "retain_entities", Field: "Retain.Entities", Level: 6, Release: "0.5", Feature: "the expiry of idle entities",
+	{Name: "retain_entities", Field: "Retain.Entities",
 		Help: "for how long idle entities stay; then they are deleted with their states, and not archived"},
-	{Name: "keep_executions", Field: "KeepExecutions", Level: 6, Release: "0.5", Feature: "keeping earlier executions",
+	{Name: "keep_executions", Field: "KeepExecutions",
 		Help: "how many earlier executions an instance keeps when it continues as new, at most 10; 0: none"},
-	{Name: "edition", Field: "Edition", Level: 7, Release: "0.6", Feature: "edition 2 of a task hub",
-		Help: "2: for Microsoft's SDKs, park code that does not fit, guard rewinds, wait for stopping workers, and refuse used IDs; 0: none"},
 }
 
 // In returns the field of the setting in a *history.HubSettings. That package imports this one.

@@ -21,7 +21,6 @@ var risks = map[history.Objection]string{
 	history.ObjectionInterrupted: "Steps from before the last rewind may run twice. Check first that this does no harm",
 	history.ObjectionStreams:     "Activities or the orchestrator add some of their items twice. Check first that this does no harm",
 	history.ObjectionLaterRun:    "Check first that no other run of its schedule has done its work since, as one that uses the last result does",
-	history.ObjectionUnguarded:   "Without a guard, check first that no step would act twice",
 }
 
 // StopLostText comes before a look at a step with an unknown outcome.
@@ -32,18 +31,6 @@ const (
 	keepsFailureText = "If the step has taken effect, keep its failure, so that only the other failed steps run again. The code gets its old error, so finish that part by hand"
 	keepsSomeText    = "To run one of these steps again, leave it out, and add --allow-repeats"
 )
-
-// upgradeText says which upgrade a guard needs, or "". refused is the plan of the guarded rewind.
-func upgradeText(refused *history.Plan) string {
-	const rest = " first, and ask again. Go on without a guard only if that cannot wait"
-	switch {
-	case refused == nil:
-		return "The format level is too low for a guard. Upgrade the cluster" + rest
-	case slices.Contains(refused.Objections, history.ObjectionOldWorker):
-		return "The Go workers are too old for a guard. Upgrade them" + rest
-	}
-	return ""
-}
 
 // DroppedText says that an ID has dropped events, for which a rewound run may wait for ever.
 func DroppedText(hub history.TaskHub, id history.InstanceID) string {
@@ -151,7 +138,6 @@ var objections = map[history.Objection]string{
 	history.ObjectionCanceled:    "a run that was canceled would forget that, and do the rest of its work",
 	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",
 	history.ObjectionStreams:     "streams would get some of their items again",
-	history.ObjectionUnguarded:   "without a guard, a step might act twice",
 	history.ObjectionParent:      "an orchestration above it may have replaced it, or still may",
 	history.ObjectionNoResult:    "a step has no result to keep, and would run again",
 	history.ObjectionLock:        "the run has failed in a critical section",
@@ -160,7 +146,6 @@ var objections = map[history.Objection]string{
 	history.ObjectionOverlap:     "another run of its schedule has not ended",
 	history.ObjectionLaterRun:    "another run of its schedule has completed since, and may have done its work",
 	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
-	history.ObjectionOldWorker:   "a Go worker of release 0.5 could not guard it",
 }
 
 // Choices returns what an operator has chosen for a rewind or a fork, for the audit log and the history.
@@ -173,7 +158,7 @@ func Choices(undone history.Undone, g *history.Guard) string {
 		words = append(words, "allow-repeats")
 	}
 	if g != nil {
-		if words = append(words, "guarded"); g.From != "" {
+		if g.From != "" {
 			words = append(words, fmt.Sprintf("from=%q", g.From))
 		}
 		for _, d := range g.Decisions {

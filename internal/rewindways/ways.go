@@ -19,7 +19,7 @@ type Way struct {
 	Plan *history.Plan
 }
 
-// Try previews another rewind of the same run. A choice that the cluster does not support is a refusal.
+// Try previews another rewind of the same run.
 type Try func(history.Change) (history.Preview, error)
 
 // Refused reports whether a rewind is not possible. A caller who only lacks the role gets the consequences.
@@ -47,7 +47,7 @@ func Above(p *history.Plan) *history.PlannedStep {
 	return &p.Steps[i]
 }
 
-// KeptFailed returns the children that stay failed in a guarded plan. p may be nil.
+// KeptFailed returns the children that stay failed in the plan of a rewind. p may be nil.
 func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 	if p == nil || !p.Guarded {
 		return nil
@@ -61,7 +61,6 @@ func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
 }
 
 // Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w.
-// It allows repeats only where a guard does not help.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if w.Plan = p.Plan; !Refused(p) {
 		if p.Plan != nil && p.Plan.Uncancels {
@@ -72,25 +71,7 @@ func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if p.Plan == nil || len(p.Plan.Objections) == 0 {
 		return nil, nil
 	}
-	upgrade := ""
-	if !p.Plan.Guarded && w.Change.Guard == nil {
-		guarded := w.with("With a guard, the run parks before it repeats or replaces a step that has acted")
-		guarded.Change.Guard = &history.Guard{}
-		g, err := try(guarded.Change)
-		if err != nil {
-			return nil, err
-		}
-		if all, err := guarded.Accepted(g, try); err != nil || len(all) > 0 {
-			return all, err
-		}
-		upgrade = upgradeText(g.Plan)
-	}
-	return Check(w.answers(p.Plan, upgrade), try)
-}
-
-// WithoutGuard adds the warning for a cluster that must be upgraded for a guard. refused is the guarded plan, or nil.
-func (w Way) WithoutGuard(refused *history.Plan) Way {
-	return w.with(upgradeText(refused)).with(risks[history.ObjectionUnguarded])
+	return Check(w.answers(p.Plan), try)
 }
 
 // Check previews ways, and returns what [Way.Accepted] makes of them.
@@ -112,8 +93,7 @@ func Check(ways []Way, try Try) (all []Way, err error) {
 }
 
 // answers returns ways that may overcome an objection. Each makes a choice that w has not, so the search ends.
-// upgrade says what a guard needs first, if anything.
-func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
+func (w Way) answers(p *history.Plan) (all []Way) {
 	choice, above := w.Change.Undone, Above(p)
 	undone := func(u history.Undone, text string) Way {
 		next := w.with(text)
@@ -134,11 +114,7 @@ func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 	case choice.AllowsRepeats() || slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }):
 		return nil
 	}
-	if upgrade != "" {
-		w = w.with(upgrade)
-	} else {
-		all = w.keepingFailures(p)
-	}
+	all = w.keepingFailures(p)
 	for _, o := range p.Objections {
 		w = w.with(risks[o])
 	}
@@ -269,9 +245,6 @@ func Flags(c history.Change) (words []string) {
 		add("from", g.From)
 		for _, d := range g.Decisions {
 			add(string(d.Choice), d.Step)
-		}
-		if len(words) == 0 {
-			words = append(words, "--guarded")
 		}
 	}
 	if add("undone", string(c.Undone.Choice())); c.Undone.AllowsRepeats() {
