@@ -59,7 +59,7 @@ func exampleForms() forms {
 		WakeUp: WakeUp{7, at(5)},
 	}
 	again := Run{Time: at(1), Instance: "n-1"}
-	f.Level7.State = State{Spec: Spec{KeepLastResult: true}, Seed: "abc", Completed: again, Edition2: true}
+	f.Level7.State = State{Spec: Spec{forRelease06: forRelease06{KeepsResult: true}}, Seed: "abc", Completed: again, Edition2: true}
 	f.Level7.State.Completed.Cause = Reopened
 	f.Level7.Commands = []Command{{Request: "8", Action: Reserve, Run: again, After: &again.Instance}, {Request: "9", Action: Unreserve, Run: again}}
 	return f

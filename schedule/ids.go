@@ -43,7 +43,7 @@ func TimeOf(id history.InstanceID, tags map[string]string) time.Time {
 
 // newID returns the instance ID for a run.
 func (st *step) newID(r Run) history.InstanceID {
-	if st.Seed == "" || !r.counts() && !r.neverRan {
+	if !r.counts() && !r.neverRan {
 		return st.idFrom(st.Random, r.Time)
 	}
 	id := st.idFrom(sourceOf(cmp.Or(st.standIn, st.Seed), r.Time.Unix()), r.Time)

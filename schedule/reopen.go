@@ -9,7 +9,6 @@ import (
 
 // A rewind, a restart or a fork reopens a time. The node first reserves a place among [State].Running, so that no other
 // run starts meanwhile. The entry that reopens the run also tells the schedule, on the lane that its ends take.
-// All of this needs [history.EditionLevel].
 
 // ReopenedOperation is the operation of the entity that calls [State.Reopened]. Its input is a [Run].
 const ReopenedOperation = "reopened"

@@ -12,7 +12,6 @@ import (
 // failedAtTen returns a schedule at 12:15 whose first run has failed.
 func failedAtTen(t *testing.T, policy Overlap) (*board, Run) {
 	b := newBoard(t, func(s *Spec) { s.Overlap = policy })
-	b.env.Level7 = true
 	b.until("12:15")
 	b.end(history.Outcome{Status: history.Failed})
 	return b, Run{Time: b.s.Recent[0].Time, Instance: b.s.Recent[0].Instance}
@@ -120,7 +119,7 @@ func TestOnlyANewRunShowsThatTheCodeHasRun(t *testing.T) {
 
 func TestIDsFollowFromTheSeed(t *testing.T) {
 	next := func(s State, random uint64) history.InstanceID {
-		env := Env{Now: noon.Add(10 * time.Minute), Random: rand.New(rand.NewPCG(random, 0)), NewCalendar: NewCalendar, Level7: true}
+		env := Env{Now: noon.Add(10 * time.Minute), Random: rand.New(rand.NewPCG(random, 0)), NewCalendar: NewCalendar}
 		if !s.Exists() {
 			s.Change(env, "n", Command{Request: "1", Action: Create, Spec: &Spec{Name: "n", Cron: "*/10 * * * *", Target: Target{Orchestration: "R"}}})
 			env.Now = s.WakeAt
@@ -131,15 +130,16 @@ func TestIDsFollowFromTheSeed(t *testing.T) {
 		t.Errorf("two schedules with the same name and times have both started %s", a)
 	}
 	old := newBoard(t, func(*Spec) {}).s
-	if a, b := next(old, 1), next(old, 2); a != b || old.Seed != "" {
-		t.Errorf("a schedule from below level 7 with the seed %q has started %s, and after a restore %s", old.Seed, a, b)
+	old.Seed = ""
+	if a, b := next(old, 1), next(old, 2); a != b {
+		t.Errorf("a schedule without a seed has started %s, and after a restore %s", a, b)
 	}
 }
 
 func TestSeedDoesNotFollowFromAnOldState(t *testing.T) {
 	second := func(random uint64) history.InstanceID {
 		b := newBoard(t, func(s *Spec) { s.Overlap = Allow })
-		b.env.Level7, b.env.Random = true, rand.New(rand.NewPCG(random, 0))
+		b.s.Seed, b.env.Random = "", rand.New(rand.NewPCG(random, 0))
 		b.until("12:20")
 		return b.s.Running[1].Instance
 	}

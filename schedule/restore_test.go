@@ -12,15 +12,13 @@ func TestTimesSinceABackup(t *testing.T) {
 		change         func(*board)
 		began, skipped string
 	}{
-		"edition 2":       {func(*board) {}, all, ""},
-		"setting":         {func(b *board) { b.s.Edition2, b.s.Spec.KeepLastResult = false, true }, all, ""},
+		"default":         {func(*board) {}, all, ""},
 		"queue":           {func(b *board) { b.s.Spec.Overlap = Queue }, all, ""},
 		"cancel":          {func(b *board) { b.s.Spec.Overlap = Cancel }, all, ""},
 		"paused cluster":  {func(b *board) { b.env.Restored = noon.Add(16 * time.Minute) }, all, ""},
 		"too late":        {func(b *board) { b.s.Spec.TooLate = Duration(15 * time.Minute) }, "12:10 12:30 12:40", "12:20"},
 		"allow":           {func(b *board) { b.s.Spec.Overlap = Allow }, "12:10 12:40", "12:30x2"},
 		"none":            {func(b *board) { b.s.Spec.Missed = RunNone }, "12:10", "12:30x2 12:40"},
-		"edition 1":       {func(b *board) { b.s.Edition2 = false }, "12:10", "12:30x2 12:40"},
 		"earlier restore": {func(b *board) { b.env.Restored = noon.Add(5 * time.Minute) }, "12:10", "12:30x2 12:40"},
 		"paused schedule": {func(b *board) { b.s.Paused = true; b.change(Command{Action: Resume}) }, "12:10", "12:30x2 12:40"},
 	} {
@@ -28,7 +26,7 @@ func TestTimesSinceABackup(t *testing.T) {
 			b := newBoard(t, func(*Spec) {})
 			b.until("12:15")
 			b.env.Now = noon.Add(40 * time.Minute)
-			b.s.Edition2, b.env.Restored = true, b.env.Now
+			b.env.Restored = b.env.Now
 			c.change(b)
 			b.until("12:41")
 			for len(b.s.Running) > 0 {

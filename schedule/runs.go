@@ -99,7 +99,7 @@ func (st *step) ended(o history.Outcome) {
 		}
 		return
 	}
-	if i := indexOf(st.Recent, o.Instance); i >= 0 { // it was rewound below format level 7, and has ended again
+	if i := indexOf(st.Recent, o.Instance); i >= 0 { // a release before 0.6 has rewound it, and has ended again
 		r := &st.Recent[i]
 		if r.failed() {
 			st.Failed--

@@ -11,6 +11,9 @@ import (
 
 // Spec is a schedule: when something happens, what it is, and what to do if it cannot happen then. It is
 // stored as JSON.
+//
+// Retention spares the completed run with the latest time. Copies of runs under other IDs belong to the schedule, and
+// the rewind of an earlier time must allow repeats. After a restore, the times since the backup run in order.
 type Spec struct {
 	Name        string            `json:"name"`
 	Description string            `json:"description,omitempty"`
@@ -37,10 +40,20 @@ type Spec struct {
 	Missed  Missed  `json:"missed,omitempty"`  // empty: [RunLatest]
 	// TooLate is how late a missed time may be to run at all. 0: any time later.
 	TooLate Duration `json:"tooLate,omitempty"`
-	// KeepLastResult treats all runs like those of edition 2: retention spares the completed run with the latest time,
-	// copies under other IDs belong to the schedule, and the rewind of an earlier time must allow repeats.
-	// After a restore, the times since the backup run in order.
-	KeepLastResult bool `json:"keepLastResult,omitempty"`
+
+	forRelease06
+}
+
+// forRelease06 is what a stored spec has besides its settings.
+type forRelease06 struct {
+	// KeepsResult makes a node of release 0.6 keep the last result, as this release always does. Each step sets it.
+	KeepsResult bool `json:"keepLastResult,omitempty"`
+}
+
+// settings returns the spec without what is only stored.
+func (s Spec) settings() Spec {
+	s.forRelease06 = forRelease06{}
+	return s
 }
 
 // Equal reports whether two schedules do the same. A default may be written out in only one of them.
@@ -53,5 +66,5 @@ func (s Spec) Equal(other Spec) bool {
 func (s Spec) withDefaults() Spec {
 	s.Zone, s.Overlap, s.Missed = cmp.Or(s.Zone, "UTC"), cmp.Or(s.Overlap, Skip), cmp.Or(s.Missed, RunLatest)
 	s.Cron, s.From, s.Until = cron.Portable(s.Cron), s.From.UTC(), s.Until.UTC()
-	return s
+	return s.settings()
 }

@@ -48,10 +48,10 @@ type State struct {
 
 	Answers []answered `json:"answers,omitempty"` // to the last commands, the oldest first
 
-	// Seed decides the IDs of runs; see ids.go. Completed is for [State.LastCompleted]. Both need [Env].Level7.
+	// Seed decides the IDs of runs; see ids.go. Completed is for [State.LastCompleted].
 	Seed      string `json:"seed,omitempty"`
 	Completed Run    `json:"completed,omitzero"`
-	// Edition2 says that a run of edition 2 or later has ended, so runs may build on the last result.
+	// Edition2 is what a node of release 0.6 may have stored. It has no effect here.
 	Edition2 bool `json:"edition2,omitempty"`
 }
 

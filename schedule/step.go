@@ -14,7 +14,6 @@ type Env struct {
 	Now         time.Time                      // never before that of the step before, but perhaps a year later
 	Random      interface{ IntN(n int) int }   // for the IDs of orchestrations
 	NewCalendar func(*Spec) (*Calendar, error) // [NewCalendar], which may keep what it returns
-	Level7      bool                           // all nodes know the forms of [history.EditionLevel]
 	Restored    time.Time                      // when the cluster was restored from a backup of one that went on, or zero
 }
 
@@ -86,12 +85,11 @@ func (s *State) doAfter(wakeWas time.Time, env Env, change func(*step)) Effects 
 		st.unknown = err
 	}
 	err := st.attempt(func() {
-		if st.Level7 || st.Seed != "" {
-			st.makeSeed()
-			st.Completed = st.LastCompleted() // before the run leaves Recent
-		}
+		st.makeSeed()
+		st.Completed = st.LastCompleted() // before the run leaves Recent
 		st.takeOver()
 		change(st)
+		st.Spec.KeepsResult = st.Spec.Target.Entity == ""
 		st.noteLocalTimes()
 	})
 	done := Effects{}

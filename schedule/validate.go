@@ -92,9 +92,6 @@ func (s *Spec) validatePolicies() error {
 	if s.Overlap != "" && s.Target.Entity != "" {
 		return errors.New("overlap: it is only for orchestrations, because signals do not wait for each other; leave it out")
 	}
-	if s.KeepLastResult && s.Target.Entity != "" {
-		return errors.New("keepLastResult: it is only for orchestrations, because signals have no result; leave it out")
-	}
 	if _, err := ParseMissed(string(s.Missed)); err != nil {
 		return err
 	}
