@@ -25,9 +25,9 @@ type copying struct {
 	lead *Leadership
 	id   ServerID // of b
 
-	blockBytes, s2Blocks atomic.Int64
-	loseFinish           atomic.Bool // the next answer to the end of a stream is lost
-	refuseBlocks         atomic.Bool
+	blockBytes   atomic.Int64
+	loseFinish   atomic.Bool // the next answer to the end of a stream is lost
+	refuseBlocks atomic.Bool
 }
 
 type watchedNetwork struct {
@@ -37,9 +37,6 @@ type watchedNetwork struct {
 
 func (n watchedNetwork) Request(ctx context.Context, to peer.NodeID, m peer.Method, class peer.Class, body []byte, done func([]byte, error)) {
 	if m == methodS2Block {
-		n.c.s2Blocks.Add(1)
-	}
-	if m == methodBlock || m == methodS2Block {
 		if n.c.refuseBlocks.Load() {
 			done(nil, &peer.RemoteError{Node: to, Method: m, Message: "no space left"})
 			return
@@ -60,7 +57,7 @@ func withCopying(t *testing.T, tune func(*Config), test func(*testing.T, *copyin
 		c.testCluster = newTestCluster(t, func(cfg *Config) {
 			smallLogs(cfg)
 			cfg.FS, cfg.CompactAtOnce, cfg.HashInterval = vfs.NewMem(), true, 0
-			cfg.Network, cfg.CompressSnapshots = watchedNetwork{cfg.Network.(*peer.MemoryNode), c}, func() bool { return true }
+			cfg.Network = watchedNetwork{cfg.Network.(*peer.MemoryNode), c}
 			if tune != nil {
 				tune(cfg)
 			}
@@ -207,46 +204,42 @@ func TestSnapshotRate(t *testing.T) {
 }
 
 // The row is larger than a message of entries.
-func TestSnapshotIsCompressedOnlyIfAllCanReadThat(t *testing.T) {
-	for _, compress := range []bool{false, true} {
-		withCopying(t, func(cfg *Config) { cfg.CompressSnapshots = func() bool { return compress } }, func(t *testing.T, c *copying) {
-			c.write("large", strings.Repeat("x", maxFrameBytes+1))
-			c.fill(1)
-			c.join()
-			c.ends(func() {}, 1)
-			if sent := c.blockBytes.Load(); compress != (sent < 1.1e6) || compress != (c.s2Blocks.Load() > 0) {
-				t.Errorf("compress %v: %d bytes, %d compressed blocks", compress, sent, c.s2Blocks.Load())
-			}
-		})
-	}
+func TestSnapshotIsCompressed(t *testing.T) {
+	withCopying(t, nil, func(t *testing.T, c *copying) {
+		c.write("large", strings.Repeat("x", maxFrameBytes+1))
+		c.fill(1)
+		c.join()
+		c.ends(func() {}, 1)
+		if sent := c.blockBytes.Load(); sent > 1.1e6 {
+			t.Errorf("%d bytes were sent", sent)
+		}
+	})
 }
 
 func TestSnapshotGoesOnAfterBrokenConnections(t *testing.T) {
 	dose.FullOnly(t, "writes for minutes")
-	for _, compress := range []bool{false, true} {
-		withCopying(t, func(cfg *Config) { cfg.CompressSnapshots = func() bool { return compress } }, func(t *testing.T, c *copying) {
-			c.fill(8)
+	withCopying(t, nil, func(t *testing.T, c *copying) {
+		c.fill(8)
+		c.link(1e6)
+		stop := c.load(20_000)
+		c.loseFinish.Store(true)
+		c.join()
+		c.pass(5 * time.Second)
+		for _, lost := range [][2]nodeID{{"a", "b"}, {"b", "a"}} {
+			c.net.Cut(lost[0], lost[1], true)
+			c.pass(35 * time.Second)
+			if s := c.status(); s.Code != "no-progress" {
+				t.Errorf("without a link: %+v", s)
+			}
+			c.net.Heal()
 			c.link(1e6)
-			stop := c.load(20_000)
-			c.loseFinish.Store(true)
-			c.join()
-			c.pass(5 * time.Second)
-			for _, lost := range [][2]nodeID{{"a", "b"}, {"b", "a"}} {
-				c.net.Cut(lost[0], lost[1], true)
-				c.pass(35 * time.Second)
-				if s := c.status(); s.Code != "no-progress" {
-					t.Errorf("without a link: %+v", s)
-				}
-				c.net.Heal()
-				c.link(1e6)
-				c.pass(time.Second)
-			}
-			c.ends(stop, 1)
-			if sent := c.blockBytes.Load(); sent > 10.5e6 {
-				t.Errorf("%d bytes were sent for 8 MB", sent)
-			}
-		})
-	}
+			c.pass(time.Second)
+		}
+		c.ends(stop, 1)
+		if sent := c.blockBytes.Load(); sent > 10.5e6 {
+			t.Errorf("%d bytes were sent for 8 MB", sent)
+		}
+	})
 }
 
 func TestCopyOverLinkThatRepeatsAndReorders(t *testing.T) {

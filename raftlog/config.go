@@ -70,11 +70,8 @@ type Config struct {
 	ScrubEvery time.Duration
 	// ScrubRate is how many bytes it reads in a second for that (4 MiB).
 	ScrubRate int64
-	// CompressSnapshots reports whether all nodes can receive compressed snapshots. Nil: they cannot.
-	CompressSnapshots func() bool
-	// EntryFilesFrom returns the size from which a write of entries goes to the files beside the log store, which
-	// release 0.4 cannot read. With 0 or nil, none does.
-	EntryFilesFrom func() int
+	// EntryFilesFrom is the size from which a write of entries goes to the files beside the log store. With 0, none does.
+	EntryFilesFrom int
 	// TruncateEntries is the smallest number of entries that are deleted at once (1000), unless they have 16 MiB.
 	TruncateEntries int
 	// CacheBytes is how much of the files of both stores is kept in memory (64 MiB).

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 )
 
-func withEntryFiles(cfg *Config) { cfg.EntryFilesFrom = func() int { return 1000 } }
+func withEntryFiles(cfg *Config) { cfg.EntryFilesFrom = 1000 }
 
 // filed returns a value that makes its entry go to a file.
 func filed(text string) string { return strings.Repeat(text, 1000) }
@@ -108,7 +108,7 @@ func TestOnlyLargeWritesGoToFiles(t *testing.T) {
 	storeValues(t, l, 1, want[0])
 	storeValues(t, l, 2, want[1:3]...)
 	storeValues(t, l, 4, want[3:6]...)
-	h.log.filesFrom = func() int { return 0 }
+	h.log.filesFrom = 0
 	storeValues(t, l, 7, want[6])
 	if files := readEntryFiles(t, fs); len(files) != 1 || string(files["data/log/1-1.entries"]) != want[1] {
 		t.Errorf("files: %.20q", files)
@@ -311,7 +311,7 @@ func TestUndeletableFileHoldsUpNothingElse(t *testing.T) {
 func TestEntryWaitsForItsFile(t *testing.T) {
 	hold := func(t *testing.T) heldWrite {
 		w := holdLeader(t, "a", "b", "c")
-		w.disks[w.leads.id].files.Store(true)
+		w.useFiles(w.leads.id, true)
 		w.propose()
 		w.wantUncommitted()
 		return w

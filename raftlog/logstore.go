@@ -23,7 +23,7 @@ type logStore struct {
 	transit *transit
 	// files have the data of large entries; see [Config.EntryFilesFrom].
 	files     *entryfiles.Files
-	filesFrom func() int
+	filesFrom int
 
 	truncated truncations
 
@@ -258,10 +258,7 @@ func viewEntryValue(index uint64, v []byte, l *raft.Log) error {
 
 // goToFiles reports whether the data of a write is worth a second fsync, and a system call for each entry.
 func (s *logStore) goToFiles(logs []*raft.Log, bytes int) bool {
-	if s.filesFrom == nil {
-		return false
-	}
-	least := s.filesFrom()
+	least := s.filesFrom
 	return least > 0 && bytes >= max(least, len(logs)*least/2) && onlyCommands(logs)
 }
 

@@ -31,6 +31,14 @@ type gatedDisk struct {
 	files atomic.Bool
 }
 
+// filesFrom returns the [Config].EntryFilesFrom of its node.
+func (d *gatedDisk) filesFrom() int {
+	if d.files.Load() {
+		return 1
+	}
+	return 0
+}
+
 func (d *gatedDisk) hold() {
 	gate := make(chan struct{})
 	d.gate.CompareAndSwap(nil, &gate)
@@ -74,12 +82,7 @@ func newSlowCluster(t *testing.T, faults Faults, ids ...nodeID) slowCluster {
 	c.testCluster = newTestCluster(t, func(cfg *Config) {
 		cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(c.disks[cfg.Self].before))
 		cfg.Faults, cfg.CommitTimeout, cfg.CompactAtOnce = &faults, 50*time.Millisecond, true
-		cfg.EntryFilesFrom = func() int {
-			if c.disks[cfg.Self].files.Load() {
-				return 1
-			}
-			return 0
-		}
+		cfg.EntryFilesFrom = c.disks[cfg.Self].filesFrom()
 	}, ids...)
 	t.Cleanup(func() {
 		for _, d := range c.disks {
@@ -131,8 +134,8 @@ func livePowerCuts(t *testing.T, seed uint64, faults Faults) (err error) {
 		ids := []nodeID{"a", "b", "c", "d", "e"}[:[]int{3, 2, 3, 5}[seed%4]]
 		l := powerCutLife{slowCluster: newSlowCluster(t, faults, ids...), random: rand.New(rand.NewPCG(seed, 0)), applied: make(map[logEnd]bool)}
 		for i := 0; i < 4 && err == nil; i++ {
-			for _, d := range l.disks {
-				d.files.Store(i%2 == 1)
+			for _, id := range ids {
+				l.useFiles(id, i%2 == 1)
 			}
 			err = l.round()
 		}
@@ -244,4 +247,11 @@ func TestPowerCutsFindPlantedBugs(t *testing.T) {
 			t.Error("no life found the bug")
 		})
 	}
+}
+
+// useFiles says whether a node writes all entries to files from now on, and its disk acts on these.
+func (c slowCluster) useFiles(id nodeID, on bool) {
+	synctest.Wait() // no write is under way
+	c.disks[id].files.Store(on)
+	c.nodes[id].host.log.filesFrom = c.disks[id].filesFrom()
 }

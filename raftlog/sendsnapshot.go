@@ -20,10 +20,8 @@ const (
 	// snapshotBlockBytes is the approximate size of a block. A large row can exceed it.
 	snapshotBlockBytes = 256 << 10
 	// snapshotWindow is how many blocks of a stream may be unanswered, and snapshotWindowBytes bounds their size.
-	// Nodes that know no compressed blocks take only plainWindow.
 	snapshotWindow      = 256
 	snapshotWindowBytes = 16 << 20
-	plainWindow         = 8
 	// snapshotSenders is how many snapshots a host sends at a time.
 	snapshotSenders = 2
 	// blockTimeout is for one block, installTimeout for the install at the end.
@@ -104,7 +102,6 @@ type snapshotSender struct {
 	offer  offer
 
 	window     flow.Window
-	compresses bool
 	compressed []byte // a buffer
 	blocks     uint32
 	rows       uint64
@@ -193,10 +190,7 @@ func (s *snapshotSender) resume(failure error) error {
 // stream sends the rows of the group in blocks, and returns when the follower has all of them.
 func (s *snapshotSender) stream() error {
 	g, cfg := s.run.group, s.run.group.host.cfg
-	s.window = flow.Window{MaxRequests: plainWindow, MaxBytes: int(min(cfg.TransitBytes/4, snapshotWindowBytes)), Recover: s.resume}
-	if s.compresses = cfg.CompressSnapshots != nil && cfg.CompressSnapshots(); s.compresses {
-		s.window.MaxRequests = snapshotWindow
-	}
+	s.window = flow.Window{MaxRequests: snapshotWindow, MaxBytes: int(min(cfg.TransitBytes/4, snapshotWindowBytes)), Recover: s.resume}
 	it, err := g.host.groupIter(g.id)
 	if err != nil {
 		return err
@@ -246,11 +240,8 @@ func (s *snapshotSender) measure(key []byte) {
 
 // sendBlock sends a copy of rows. It waits for the throttle, and for room in the window.
 func (s *snapshotSender) sendBlock(ctx context.Context, rows []byte) error {
-	method := methodBlock
-	if s.compresses {
-		s.compressed = s2.Encode(s.compressed[:cap(s.compressed)], rows)
-		method, rows = methodS2Block, s.compressed
-	}
+	s.compressed = s2.Encode(s.compressed[:cap(s.compressed)], rows)
+	rows = s.compressed
 	body := seal(append(beginBlock(s.frame(s.target), s.offer.stream, s.blocks, len(rows)+32), rows...))
 	s.blocks++
 	if !s.run.sleep(s.run.group.host.throttle.Delay(len(body))) {
@@ -262,7 +253,7 @@ func (s *snapshotSender) sendBlock(ctx context.Context, rows []byte) error {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, blockTimeout)
-		s.network.Request(ctx, ServerID(s.target).Node(), method, peer.Bulk, body, func(answer []byte, err error) {
+		s.network.Request(ctx, ServerID(s.target).Node(), methodS2Block, peer.Bulk, body, func(answer []byte, err error) {
 			cancel()
 			if err == nil && string(answer) == sendAgain {
 				err = peer.ErrBusy

@@ -18,7 +18,7 @@ const (
 	methodPreVote   peer.Method = "raft.prevote"
 	methodTimeout   peer.Method = "raft.timeoutnow"
 	methodBegin     peer.Method = "raft.snapshot.begin"
-	methodBlock     peer.Method = "raft.snapshot.block"
+	methodBlock     peer.Method = "raft.snapshot.block" // a node of release 0.6 sends it while it does not know the layout
 	methodS2Block   peer.Method = "raft.snapshot.s2block"
 	methodFinish    peer.Method = "raft.snapshot.finish"
 	methodTerms     peer.Method = "raft.terms"
