@@ -63,20 +63,20 @@ type Activity struct {
 	// Writing is nil if no attempt has written to a stream.
 	Writing *Writing
 	// WaitedIn is the epoch of a leader that knew that no node had got the present attempt; 0: none. While Waits is set,
-	// that stays true. Both need [history.EffectsLevel].
+	// that stays true.
 	WaitedIn uint64
 	Waits    bool
-	// Resumes is set if items were kept with the progress, so a rewind needs it. It needs [history.EffectsLevel].
+	// Resumes is set if items were kept with the progress, so a rewind needs it.
 	Resumes bool
-	// Declared is when the code chose the rates of the limiter. Zero: at First. It needs [history.EffectsLevel].
+	// Declared is when the code chose the rates of the limiter. Zero: at First.
 	Declared time.Time
 	// Canceled is set after a [history.TaskCancelRequested]. Then CloseBy is the end of the grace, and no other time
-	// limit applies. It needs [history.EditionLevel].
+	// limit applies.
 	Canceled     bool
 	CancelReason string
-	// Panic is the newest one among the attempts, in short form. It needs [history.EditionLevel].
+	// Panic is the newest one among the attempts, in short form.
 	Panic *history.Failure
-	// Failures counts the failed attempts that have not asked for a wait. It needs [history.EditionLevel].
+	// Failures counts the failed attempts that have not asked for a wait.
 	Failures int
 }
 

@@ -14,11 +14,7 @@ import (
 
 // scheduleActivity writes a pending activity that a turn has decided.
 func scheduleActivity(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, t Turn, fx *Effects) error {
-	var declared time.Time
-	if !t.Ended.IsZero() {
-		declared = r.ratesInInput()
-	}
-	return scheduleFrom(s, a, r, taskID, b, r.Episodes, t.Began, declared, t.Caller, fx)
+	return scheduleFrom(s, a, r, taskID, b, r.Episodes, t.Began, r.ratesInInput(), t.Caller, fx)
 }
 
 // scheduleFrom writes a pending activity that was decided in the given episode. declared is [Activity].Declared.
@@ -78,7 +74,7 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 		return err
 	}
 	if !rewind.Succeeded(m.Event.Body) || !m.Event.HasNote() {
-		if err := closeWriters(s, a, r, activity.Writing, m.Succeeded != nil && activity.Writing.isOf(*m.Succeeded)); err != nil {
+		if err := closeWriters(s, a, r, activity.Writing, false); err != nil {
 			return err
 		}
 	}
@@ -135,7 +131,7 @@ func RecordWaits(s Store, of Address, taskID int32, a *Activity, epoch uint64, w
 	a.update(s, of, taskID, func() { a.WaitedIn, a.Waits = epoch, waits })
 }
 
-// RecordCaller records to which release the attempts of a pending activity belong. It needs [history.EffectsLevel].
+// RecordCaller records to which release the attempts of a pending activity belong.
 func RecordCaller(s Store, of Address, taskID int32, a *Activity, release uint64) {
 	a.update(s, of, taskID, func() { a.setCaller(release, a.Home()) })
 }

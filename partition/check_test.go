@@ -111,7 +111,7 @@ func TestQueuesAndLimitersAreCheckedAndDescribed(t *testing.T) {
 		{Op: history.QueueAsk}, {Op: history.QueueRelease, Strays: &history.Strays{All: []history.Stray{{}}}}, {Op: history.QueueBook, Age: 9},
 	} {
 		m.Ordered, m.Entry.Queue = true, queue.Name
-		_, err = ApplyQueueMessage(s, queue, "run", &m, at(1))
+		_, err = ApplyQueueMessage(nil, s, queue, "run", &m, at(1))
 		must(t, err)
 	}
 	WriteLimiter(s, limiter, Limiter{Version: 1})

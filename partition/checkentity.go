@@ -40,8 +40,12 @@ func (in *foundRows) checkEntity(inbox []*InboxMessage) {
 
 // checkStateSize compares the size of the state with the record. Records of older versions have none.
 func (in *foundRows) checkStateSize(r Reader) error {
-	if in.record.Entity == nil || in.record.Bytes == 0 {
+	e := in.record.Entity
+	if e == nil || in.record.Bytes == 0 {
 		return nil
+	}
+	if row := in.states[e.State]; e.State != 0 && (!row.first || row.pieces != e.Pieces) {
+		return nil // it cannot be read, and checkEntity reports that
 	}
 	state, err := ReadState(r, in.addr, in.record)
 	if err == nil && int64(len(state)) != in.record.Bytes {

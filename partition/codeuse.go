@@ -34,9 +34,9 @@ func (s Sample) CodeInUse(r Reader) (uses []history.CodeUse, err error) {
 		return s.readPicked(r, l.prefix(s.Partition, 0), l.rows, most, func(_ Address, rec *Record) error {
 			u := use(rec.Name, rec.Version)
 			u.Open++
-			if rec.Edition == 2 {
+			if rec.recordsRules() {
 				u.Edition2++
-			} else if rec.Status == history.Pending || rec.Episodes == 0 || rec.Worker != nil {
+			} else if !rec.HasOldRules() {
 				u.NoEdition++
 			}
 			u.AtLeast = u.AtLeast || int64(most) < l.rows

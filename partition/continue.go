@@ -97,7 +97,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.Writer, next.Release, next.OtherReleases = r.Writer, r.Release, r.OtherReleases
 	next.EndingChildren = hasFormer
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
-	next.FollowsUnclear, next.FollowsEdition = r.FollowsUnclear, t.Episode.Worker != nil && t.edition(r) > 0
+	next.FollowsUnclear, next.FollowsEdition = r.FollowsUnclear, t.Episode.Worker != nil && r.editionWith(t.Episode.Decided) > 0
 	next.Restarts, next.checks = r.Restarts, toCheck
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it
 		next.Caller, next.Home = r.Caller, r.Home

@@ -61,7 +61,7 @@
 //	streams     the streams of instances, with their counts
 //	stream-items    their rows: items of one writer, or a retraction
 //	stream-writers  the attempts that have written, and how many of their items are final
-//	dropped     for each name of an entity, how often older releases have lately dropped fields
+//	dropped     for each name of an entity, how often a release up to 0.6 has dropped fields
 //	restored    when the partition was restored from a backup, if it was
 //
 // The input of an execution is in its ExecutionStarted event: in the first row of the history, or in

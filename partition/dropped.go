@@ -14,6 +14,7 @@ const droppedShown = 24 * time.Hour
 
 // dropped counts the states of one kind of entity from which an older release has dropped fields. Its key is like
 // that of the first such entity in the list of entities. A name has one row, or several after a restore.
+// Only releases up to 0.6 write these rows.
 type dropped struct {
 	count       int64
 	first, last time.Time
@@ -33,27 +34,7 @@ func droppedPrefix(partition uint32, hub history.TaskHub, id history.InstanceID)
 	return append(rows.TableKey(partition, rows.TableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
 }
 
-func droppedKey(a Address) []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
-
-// NoteDropped records that an older release has dropped fields of an entity's state.
-func NoteDropped(s Store, a Address, reason string, now time.Time) error {
-	name, _ := a.ID.Entity()
-	row, sum := a, dropped{}
-	err := scanDropped(s, droppedPrefix(a.Partition, a.Hub, history.EntityID(name, "")), func(of Address, d dropped) { row, sum = of, d })
-	if err != nil {
-		return err
-	}
-	if now.Sub(sum.last) >= droppedShown {
-		sum = dropped{first: now}
-	}
-	sum.count, sum.last, sum.reason, sum.example = sum.count+1, now, reason, a.ID
-	c := pack.NewRecord(32+len(reason)+len(a.ID), 5)
-	sum.fields(c)
-	s.Set(droppedKey(row), c.W.Bytes())
-	return nil
-}
-
-// DeleteDropped deletes what [NoteDropped] has recorded in a task hub, and returns the number of rows.
+// DeleteDropped deletes the rows of a task hub that count dropped fields, and returns their number.
 func DeleteDropped(s Store, partition uint32, hub history.TaskHub) (deleted int, err error) {
 	prefix := droppedPrefix(partition, hub, "")
 	if err := scanDropped(s, prefix, func(Address, dropped) { deleted++ }); err != nil || deleted == 0 {

@@ -7,24 +7,21 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // TestGoldenDropped fixes the stored forms of the writer of a state, and of the count of dropped fields.
 func TestGoldenDropped(t *testing.T) {
 	s, a := newMapStore(), NewAddress(1, "shop", "@card@a")
-	for i, id := range []history.InstanceID{a.ID, "@card@b"} {
-		if err := NoteDropped(s, NewAddress(1, a.Hub, id), "Points", at(1).Add(time.Duration(i)*time.Hour)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	key, c := append(droppedPrefix(a.Partition, a.Hub, a.ID), 0), pack.NewRecord(64, 5)
+	(&dropped{count: 2, first: at(1), last: at(1).Add(time.Hour), reason: "Points", example: "@card@b"}).fields(c)
+	s.Set(key, c.W.Bytes())
 	r := NewEntityRecord(a, "ff", nil, at(1))
 	r.Writer = 1<<63 + 7
 	if read, err := DecodeRecord(r.Encode()); err != nil || read.Writer != r.Writer {
 		t.Errorf("read %+v, %v", read, err)
 	}
 	datadriven.RunTest(t, "testdata/dropped.golden.txt", func(*testing.T, *datadriven.TestData) string {
-		key := droppedKey(a)
 		return fmt.Sprintf("%x\n%x\n%s\n%x\n", key, s.rows[string(key)], Describe(key, s.rows[string(key)]), r.Encode())
 	})
 	for after, want := range map[time.Duration]int{droppedShown: 1, droppedShown + time.Hour: 0} {

@@ -17,8 +17,6 @@ type EntityTurn struct {
 	Batch    history.Batch
 	// OldState is the state before the run.
 	OldState history.Payload
-	// Counted is set if the task hub counts the size of the state; see size.go.
-	Counted bool
 }
 
 // lastEntityID is the highest ID of a decision before an entity gets a new execution, in which
@@ -79,9 +77,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 	if t.Batch.State == nil || r.Entity.State == 0 || !bytes.Equal(t.Batch.State, t.OldState) {
 		setState(s, a, r.Entity, t.Batch.State)
 		r.Writer = t.Batch.Writer
-		if t.Counted || r.Bytes > 0 {
-			resizeState(s, a, r, int64(len(t.Batch.State)))
-		}
+		resizeState(s, a, r, int64(len(t.Batch.State)))
 	}
 	writeEntity(s, a, r)
 	return fx, nil

@@ -27,7 +27,7 @@ var limitedWork = map[string]string{
 
 // DescribeLimits gives the state [history.WorkFinishes] to the timers among the causes that cancel work.
 func DescribeLimits(s Reader, a Address, r *Record, causes []history.Cause) error {
-	if r.Edition < 2 || r.Worker == nil && r.Activities+r.Children+r.Calls+r.Sections+r.Timers < 2 {
+	if !r.CleansUp() || r.Worker == nil && r.Activities+r.Children+r.Calls+r.Sections+r.Timers < 2 {
 		return nil
 	}
 	timers := map[int32]*history.Cause{}

@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ListOpenActivities is called before [ApplyTurn]. If the turn ends a run of edition 2 without its code, it lists each
-// activity that may have begun, and whose outcome the code has not got. Other turns pay nothing for that: the rows, the
-// inbox and the history tell it all.
+// ListOpenActivities is called before [ApplyTurn]. If the turn ends a run that [Record.CleansUp] without its code, it
+// lists each activity that may have begun, and whose outcome the code has not got. Other turns pay nothing for that:
+// the rows, the inbox and the history tell it all.
 func ListOpenActivities(s Reader, a Address, r *Record, t Turn, neverBegan func(taskID int32, row *Activity) bool) error {
 	c := r.checks.value()
 	// Once a run of another SDK has a saga or is canceled, its turns report all open calls.
-	if !t.endsWithoutCode() || r.Edition < 2 || r.Worker != nil && len(c.inForce) > 0 {
+	if !t.endsWithoutCode() || !r.CleansUp() || r.Worker != nil && len(c.inForce) > 0 {
 		return nil
 	}
 	open := map[int32]history.Body{} // the outcome, or nil

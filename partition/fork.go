@@ -24,8 +24,7 @@ var ErrNotForkable = errors.New("a fork cannot begin there")
 type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
-	Dated    bool // it may write [Activity].Declared
-	// Release and Home say who has made the inputs of the original. A fork of edition 2 belongs to that release.
+	// Release and Home say who has made the inputs of the original. See [Record.StaysWithRelease].
 	Release uint64
 	Home    string
 	size    historySize
@@ -72,13 +71,8 @@ func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn f
 	})
 }
 
-// ReadFork reads the first episodes of an instance, in stored form, for a fork.
-func ReadFork(rows [][]byte, of history.InstanceID) (*Fork, error) {
-	return ReadForkOf(rows, nil, of)
-}
-
-// ReadForkOf is [ReadFork] for rows with their payloads, as [ReadStored] gives them.
-func ReadForkOf(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*Fork, error) {
+// ReadFork reads the first episodes of an instance for a fork. rows and payloads are as [ReadStored] gives them.
+func ReadFork(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*Fork, error) {
 	f := &Fork{Rows: rows, Payloads: payloads, past: rewind.NewPast("", nil)}
 	stored := make([]episodeRow, len(rows))
 	for i, row := range rows {
@@ -204,10 +198,10 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)
 	f.past.Fork(r.Episodes, r.Execution)
-	if r.Edition >= 2 {
+	if r.StaysWithRelease() {
 		r.Writer, r.Home = f.Release, f.Home
 	}
-	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
+	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
 	}

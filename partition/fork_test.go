@@ -19,7 +19,7 @@ func TestForkWithLargeTags(t *testing.T) {
 		for i := range int32(children) {
 			all = append(all, history.Event{ID: i, Body: &history.SubOrchestrationInstanceCreated{Name: "c", Tags: tags}})
 		}
-		_, err := ReadFork([][]byte{history.EncodeEvents(all)}, "other")
+		_, err := ReadFork([][]byte{history.EncodeEvents(all)}, nil, "other")
 		return err
 	}
 	if err := read(100); err != nil {
@@ -37,7 +37,7 @@ func TestForkFromAClockThatIsAhead(t *testing.T) {
 	f, err := ReadFork([][]byte{history.EncodeEvents([]history.Event{
 		arrivedEvent(ahead, history.OrchestratorStarted{}), arrivedEvent(ahead, &history.ExecutionStarted{Name: "o"}),
 		{ID: 0, Time: ahead, Body: &history.TimerCreated{FireAt: ahead.Add(time.Minute)}},
-	})}, "other")
+	})}, nil, "other")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,6 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 		if err != nil {
 			return err
 		}
-		f.past.Guarded = f.past.Guarded || note.Guarded
 		if d := f.past.Decisions[e.ID]; d != nil {
 			if d.Extra = nil; note.Undo != nil {
 				f.past.AddUndo(d, note.Undo)
@@ -121,7 +120,7 @@ func (f *ForkPoint) way(choice history.Undone) (int64, []*rewind.Undo, error) {
 	}
 	// No beginning is known to be safe: an undo can reach the steps of an earlier execution, or find those of the
 	// original by a key in the input.
-	if p.Guarded && !choice.AllowsRepeats() {
+	if !choice.AllowsRepeats() {
 		return cut, undone, rewind.Refuse(history.ObjectionFork, "any fork of this run would run its later steps a second time, and either run could undo a step that both share; "+
 			"if that does no harm, add --allow-repeats")
 	}

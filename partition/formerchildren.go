@@ -9,7 +9,7 @@ import (
 
 // A former child was asked to end by an execution that has then continued as new. No code awaits it, but it holds back
 // a newer child with its ID; see heldchildren.go. Its row stays until its end arrives, or until the instance ends.
-// [Record].EndingChildren is set while there are such rows. They need [history.EditionLevel].
+// [Record].EndingChildren is set while there are such rows.
 
 // maxFormerChildren bounds them for an instance. The end of each one reads all, and one entry may delete all.
 const maxFormerChildren = 1000
@@ -30,8 +30,8 @@ func keepFormerChildren(s Store, a Address, r *Record, t Turn) (bool, error) {
 		used[number] = true
 		return true
 	})
-	if err != nil || !t.KeepFormerChildren {
-		return len(used) > 0, err
+	if err != nil {
+		return false, err
 	}
 	for _, m := range t.Waiting { // these outcomes are dropped, and do not come again
 		if taskID, ok := history.OutcomeOf(m.Event.Body); ok {

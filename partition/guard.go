@@ -10,12 +10,12 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// After a guarded rewind, a run keeps the rule of [rewind.Claims]. The history records what the code decides, as always,
+// After a rewind, a run keeps the rule of [rewind.Claims]. The history records what the code decides, as always,
 // so replay is unchanged. But each step is first held back in a row; see guardheld.go. When the code has got all that the
 // rewind gives it again, the turn releases what the rule allows; see guardturn.go. A turn after which nothing could
 // happen any more is not recorded, so that other code can try it; see guardpark.go.
 
-// guard is the state of that. It needs [history.EditionLevel].
+// guard is the state of that.
 type guard struct {
 	choices *history.Guard
 	decided bool // the choices have changed since the last turn, or the run was parked for them
@@ -61,7 +61,7 @@ func guardField(c *pack.Codec, v **guard) {
 	}, 13, 14)
 }
 
-// IsClaiming reports whether the instance runs, and must still claim steps or holds work back after a guarded rewind.
+// IsClaiming reports whether the instance runs, and must still claim steps or holds work back after a rewind.
 func (r *Record) IsClaiming() bool {
 	return r.guard != nil && r.guard.claims != nil && !r.Status.Ended()
 }
@@ -74,7 +74,8 @@ func (r *Record) HeldBack() int64 {
 	return r.guard.held
 }
 
-// Guard returns the operator's decisions; nil if the instance has not had a guarded rewind. They are not changed in place.
+// Guard returns the operator's decisions; nil if the instance was not rewound, or by an older release without a guard.
+// They are not changed in place.
 func (r *Record) Guard() *history.Guard {
 	if r.guard == nil {
 		return nil
@@ -84,11 +85,8 @@ func (r *Record) Guard() *history.Guard {
 
 // guardOptions returns the options for the plan of a rewind.
 func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Options, error) {
-	options := rewind.Options{Choice: o.Undone, Guard: o.Guard, OnWorker: r.Worker != nil, WasGuarded: r.guard != nil}
-	options.KeepsCancellation = r.Edition >= 2 && !o.WithParent
-	if o.Guard == nil && (r.Edition >= 2 || r.guard != nil) {
-		options.Guard = &history.Guard{}
-	}
+	options := rewind.Options{Choice: o.Undone, Guard: o.Guard.With(), OnWorker: r.Worker != nil, WasGuarded: r.guard != nil}
+	options.KeepsCancellation = !o.WithParent
 	if r.guard == nil {
 		return options, nil
 	}
@@ -105,9 +103,9 @@ func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Optio
 	return options, nil
 }
 
-// raiseGuard begins the guard of a rewind, if it has one. The record must have the new execution, and the inbox its messages.
+// raiseGuard begins the guard of a rewind. The record must have the new execution, and the inbox its messages.
 func (w *rewinding) raiseGuard() error {
-	if err := forgetReruns(w, w.a, w.r, w.Past.Execution); err != nil || w.Guard == nil {
+	if err := forgetReruns(w, w.a, w.r, w.Past.Execution); err != nil {
 		return err
 	}
 	g := &guard{}

@@ -87,7 +87,7 @@ func (g *guarded) end(e history.Event) error {
 		g.interrupted = slices.ContainsFunc(g.t.Waiting, g.isReturned)
 		return nil
 	}
-	defer func() { g.r.guard = &guard{choices: &history.Guard{}} }() // so the next rewind is guarded, too
+	defer func() { g.r.guard = &guard{choices: &history.Guard{}} }() // so the next rewind knows of this one
 	if g.claims == nil {
 		return nil
 	}

@@ -24,9 +24,6 @@ type InboxMessage struct {
 	Signal *Signal
 	// Pieces is how many pieces the row has that the message comes from.
 	Pieces int
-	// Succeeded is the attempt whose success the message reports, if that has written to streams. It is not stored.
-	// From format level 6 on, the event has an [Activity.ResultNote] instead.
-	Succeeded *history.Fence
 	// Inline bounds the bytes of its row that are in the entry itself, unless it is 0. It is not stored.
 	Inline int
 
@@ -79,7 +76,7 @@ func (r *Record) RefusedEvent() string {
 	return ""
 }
 
-// RecordUntried sets [Record].UntriedIn. It needs format level 6.
+// RecordUntried sets [Record].UntriedIn.
 func RecordUntried(s Store, a Address, r *Record, epoch uint64) error {
 	r.UntriedIn = epoch
 	return writeRecord(s, a, r)

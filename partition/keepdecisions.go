@@ -35,12 +35,12 @@ func (w *rewinding) keepDecisions() error {
 	return w.keepReplies(inline)
 }
 
-// keepUnfiredTimers gives a guarded rewind an empty row for each lost timer that has not fired, if a later one with its
+// keepUnfiredTimers keeps an empty row for each lost timer that has not fired, if a later one with its
 // duration has. Timers take these rows in order, so the earlier one would otherwise fire at once.
 func (w *rewinding) keepUnfiredTimers(inline int) error {
 	fired := make(map[uint64]bool)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		if w.Guard == nil || d.Row < w.Cut {
+		if d.Row < w.Cut {
 			break
 		}
 		if d.Body.Kind() != history.KindTimerCreated || d.Skipped || d.Void {
@@ -67,11 +67,8 @@ func (w *rewinding) inlineBytes() int {
 	return rows.UnsplitBytes
 }
 
-// markBytes returns about how many bytes the marks of a guarded rewind add.
+// markBytes returns about how many bytes the marks of the rewind add.
 func (w *rewinding) markBytes() (n int) {
-	if w.Guard == nil {
-		return 0
-	}
 	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
 		intent, _ := history.IntentOf(e.Body)
 		n += len(intent.Name) + len(intent.Target) + history.FailureIn(e.Body).Bytes() + 32
@@ -90,7 +87,7 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 	same, ok := sameness(d.Event, w.Past.Rows[d.Row][0].Time)
 	kind, done := d.Body.Kind(), d.Outcome != nil && rewind.Succeeded(d.Outcome.Body)
 	switch {
-	case !ok:
+	case !ok, d.Tries != nil && d.Tries.First != d: // the row of the first try stands for all
 		return nil, k
 	case d.Settled && d.Tries != nil:
 		k.TaskKey, k.Outcome = d.TaskKey(), history.EncodeEvents([]history.Event{*d.Tries.Failure})
@@ -101,30 +98,21 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 	default:
 		k.TaskKey, k.Unclear, k.UnclearChild = d.TaskKey(), w.mayHaveActed(d), w.unclearChild(d)
 	}
-	if t := d.Tries; t != nil && t.First != d {
-		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
-		if !w.hashed || done && (t.Last == nil || t.Last.HasResult() || d.Outcome != t.Result) {
-			return nil, k
-		}
-		return rows.KeptPrefix(w.a, same), k
-	}
 	if intent, ok := history.IntentOf(d.Body); ok {
 		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
-		if !w.hashed {
-			return intentPrefix(w.a, intent), k
-		}
+		return intentPrefix(w.a, intent), k
 	}
 	return rows.KeptPrefix(w.a, same), k
 }
 
 // mayHaveActed returns [kept].Unclear for a decision that runs again.
 func (w *rewinding) mayHaveActed(d *rewind.Decision) bool {
-	return w.extra != nil && d.Tries != nil && d.Tries.Unclear
+	return d.Tries != nil && d.Tries.Unclear
 }
 
 // unclearChild returns [kept].UnclearChild for a decision that runs again. Each rewind gives an open child another ID.
 func (w *rewinding) unclearChild(d *rewind.Decision) history.ExecutionID {
-	if w.extra == nil || d.Body.Kind() != history.KindSubOrchestrationInstanceCreated || !d.IsUnclear() {
+	if d.Body.Kind() != history.KindSubOrchestrationInstanceCreated || !d.IsUnclear() {
 		return ""
 	}
 	return history.ChildExecution(cmp.Or(d.EndedUnder, w.Past.Execution), d.ID)

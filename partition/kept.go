@@ -26,14 +26,14 @@ type kept struct {
 	// Intent and Input say what was decided. Without them, only the key of the row says that.
 	Intent history.Intent
 	Input  history.Payload
-	// Unclear says that an activity may have acted under TaskKey. It needs [WithNotes].
+	// Unclear says that an activity may have acted under TaskKey.
 	Unclear bool
-	// UnclearChild is the [history.Note].Unclear of a child. It needs [WithNotes].
+	// UnclearChild is the [history.Note].Unclear of a child.
 	UnclearChild history.ExecutionID
-	// Mark and Held are set by a guarded rewind. They need [history.EditionLevel].
+	// Mark and Held are for the guard. A rewind of an older release may have left no Mark; see [kept.updateMark].
 	Mark *rewind.Mark
 	Held *holding
-	// Item is set if this is no decision, but an item of a stream. Input is its value. It needs [history.EditionLevel].
+	// Item is set if this is no decision, but an item of a stream. Input is its value.
 	Item *history.ItemSpan
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
@@ -208,9 +208,6 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	if r.Status == history.Completed {
 		return forgetKept(s, a, r)
 	}
-	if r.Listing == NotListed {
-		return nil // a node of an older release may have to read the rows
-	}
 	copied := int64(0)
 	for _, m := range slices.Concat(t.Waiting, returned) {
 		if m.Event.Body.Kind() == history.KindEntityOperationFailed { // a rewind must know that it may send the call again
@@ -224,14 +221,8 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 		if copied += payloadBytes(m) + int64(history.AttemptBytes(m.Event.Body)); copied > maxCopiedBytes {
 			break // the other activities run again
 		}
-		id, _ := history.OutcomeOf(m.Event.Body)
 		if err := keepLate(s, a, r, m.Event, briefCarried); err != nil {
 			return err
-		}
-		if m.Succeeded != nil { // it will not write its items again
-			if err := endActivity(s, a, r, id, m); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -241,20 +232,6 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 func keepLate(s Store, a Address, r *Record, outcome history.Event, inline int) error {
 	id, _ := history.OutcomeOf(outcome.Body)
 	return keep(s, r, keptKey(rows.KeptPrefix(a, lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
-}
-
-// keepItemsForRewind is called before a turn cancels an activity. If [keepForRewind] will keep its result, the activity
-// does not run again, so the cancellation must not retract what it has written to streams.
-func keepItemsForRewind(s Store, a Address, r *Record, taskID int32, t Turn) error {
-	if end := t.Episode.Completion(); r.Streams.Open == 0 || end == nil || end.Status == history.Completed {
-		return nil
-	}
-	for _, m := range t.Waiting {
-		if id, _ := history.OutcomeOf(m.Event.Body); m.Succeeded != nil && id == taskID {
-			return endActivity(s, a, r, id, m)
-		}
-	}
-	return nil
 }
 
 // maxCopiedBytes is how much payload an instance may copy at once when it ends or is rewound. The log

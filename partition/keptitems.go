@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// From edition 2 on, each episode notes where its published items are. A rewind keeps those of the lost episodes like
-// decisions, and the code learns which events are old. The engine says which items repeat a kept one; see
+// Except under old rules, each episode notes where its published items are. A rewind keeps those of the lost episodes
+// like decisions, and the code learns which events are old. The engine says which items repeat a kept one; see
 // engine/streams.go. That one then belongs to the new episode, so the next rewind finds it there.
 
 // lostItems are the items that the episodes behind the cut of a rewind have published.
@@ -150,7 +150,7 @@ func applyItems(s Store, a Address, r *Record, t *Turn) error {
 		t.items = append(t.items, *k.Item)
 	}
 	added, err := publish(s, a, r, t.Episode.Published)
-	if t.items = joinSpans(t.items); len(added) > 0 && t.edition(r) >= 2 {
+	if t.items = joinSpans(t.items); len(added) > 0 && r.repeatsItemsIn(*t) {
 		t.items = append(t.items, added...)
 	}
 	return err

@@ -22,7 +22,7 @@ import (
 //	impasseGroup           one row that says why it is parked; see guardpark.go
 //	itemsGroup             items of streams; a hash of their stream and row follows the group; see keptitems.go
 //	even, below triesEnd   what the tries of an activity share; see kepttries.go and guardreruns.go
-//	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
+//	odd                    timers, and decisions that a release before 0.4 has kept; the group is their sameness
 const (
 	lateGroup     = 0
 	untakenGroup  = 2

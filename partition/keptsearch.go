@@ -16,13 +16,9 @@ import (
 // differently each time. So the executor gets the kept decisions, and its episode says which of them the code
 // has repeated. If it does not say so, as for a worker, equal bytes decide.
 
-// ReadKept returns the kept decisions of an instance that have their input, and its kept items.
-func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
-	return ReadKeptWith(r, a, nil)
-}
-
-// ReadKeptWith is [ReadKept] for a run with a [Record.Guard], whose decisions it applies to local activities.
-func ReadKeptWith(r Reader, a Address, g *history.Guard) (all []history.KeptDecision, err error) {
+// ReadKept returns the kept decisions of an instance that have their input, and its kept items. It applies the decisions
+// of g, which may be nil, to local activities; see [Record.Guard].
+func ReadKept(r Reader, a Address, g *history.Guard) (all []history.KeptDecision, err error) {
 	table := rows.Key(a, TableKept, 0)
 	err = rows.ScanWhole(r, rows.KeptPrefix(a, intentGroup), rows.PrefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)

@@ -46,7 +46,7 @@ func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller his
 
 func (r *Record) hasRoomFor(reply *InboxMessage) bool {
 	size := int64(reply.PayloadBytes() + history.FailureIn(reply.Event.Body).Bytes())
-	return r.Listing != NotListed && r.Events <= maxPastEvents && size <= lateReplyBytes/(r.Kept+1)
+	return r.Events <= maxPastEvents && size <= lateReplyBytes/(r.Kept+1)
 }
 
 func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error {
@@ -61,14 +61,14 @@ func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error
 }
 
 // keepCanceledReply is called before a turn cancels a call, whose reply may have arrived. Of an activity it keeps only a
-// success, unless the cancellation retracts what that has written to streams.
+// success.
 func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *Effects) error {
 	if t.Episode.Completion() != nil {
 		t.Waiting = nil // keepForRewind takes them
 	}
 	for _, messages := range [][]*InboxMessage{t.Waiting, fx.Returned} {
 		for _, m := range messages {
-			if of, ok := history.OutcomeOf(m.Event.Body); ok && of == taskID && m.Event.Body.Kind() != history.KindTaskFailed && m.Succeeded == nil {
+			if of, ok := history.OutcomeOf(m.Event.Body); ok && of == taskID && m.Event.Body.Kind() != history.KindTaskFailed {
 				return keepReply(s, a, r, m, briefCarried)
 			}
 		}
@@ -81,7 +81,7 @@ func (w *rewinding) forgetLate() error {
 	prefix := rows.KeptPrefix(w.a, lateGroup)
 	used := slices.DeleteFunc(slices.Sorted(maps.Keys(w.late)), func(id int32) bool {
 		d := w.Past.Decisions[id]
-		return d != nil && (d.Body.Kind() == history.KindEntityOperationCalled || w.Guard != nil && d.IsWork()) && d.Row < w.Cut && !d.IsOpen(w.Cut)
+		return d != nil && (d.Body.Kind() == history.KindEntityOperationCalled || d.IsWork()) && d.Row < w.Cut && !d.IsOpen(w.Cut)
 	})
 	if len(used) == len(w.late) {
 		return forgetGroup(w.Store, w.r, prefix, len(used))

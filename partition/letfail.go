@@ -12,7 +12,7 @@ func (r *Record) MayLetFail() bool {
 	return r.Parked.Cause == Panicked || r.Parked.Cause == Nondeterministic && r.Worker != nil
 }
 
-// LetFail lets such an instance have turns again, in which its failure takes its course. It needs format level 6.
+// LetFail lets such an instance have turns again, in which its failure takes its course.
 func LetFail(s Store, a Address, r *Record, now time.Time) error {
 	unpark(s, a, r)
 	r.LetFail, r.Updated = true, now

@@ -24,7 +24,7 @@ type Meta struct {
 	// Thawed is when the partition last began to work after a freeze, by its clock.
 	Thawed time.Time
 	// Indexing is set once the index may have rows; from then on, every change keeps it up to date. The instances of
-	// the slots below IndexedSlots have all their rows. Both need format level 6.
+	// the slots below IndexedSlots have all their rows.
 	Indexing     bool
 	IndexedSlots int
 }

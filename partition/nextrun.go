@@ -22,9 +22,9 @@ const (
 	passedRowBytes = 128
 )
 
-// movesOn reports whether a message can leave the history for the next run. Before edition 2, only updates can.
+// movesOn reports whether a message can leave the history for the next run. Events need [Record.TracksMessages].
 func (r *Record) movesOn(e history.Event, t Turn) bool {
-	return startBytes(e) > 0 && (e.Body.Kind() == history.KindUpdateRequested || t.edition(r) >= 2)
+	return startBytes(e) > 0 && (e.Body.Kind() == history.KindUpdateRequested || r.tracksMessagesIn(t))
 }
 
 // keepStarts gives the unseen messages their starts back. events are the [recordedEvents] of the turn.
@@ -176,7 +176,7 @@ func (p *passing) add(s Reader, m *InboxMessage) (bool, error) {
 	if !ok {
 		return false, err
 	}
-	moves := started.ReplacesEnded // before edition 2, only the event of an orchestration does
+	moves := started.ReplacesEnded // if the code does not track messages, only the event of an orchestration does
 	if p.r.movesOn(m.Event, p.t) {
 		moves = p.r.IsRunOf(started.Name) && !p.otherCode && !(note.Moved && p.ignored[history.EventName(u.Name)])
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/internal/rows"
@@ -26,9 +25,9 @@ const (
 	Unrecordable         ParkCause = 4 // the code decided something that cannot be recorded
 	NoRoom               ParkCause = 5 // an entity or a lane to which the code sends is full
 	LocalActivityUnbound ParkCause = 6 // the node that binds the code does not bind its local activity
-	Panicked             ParkCause = 7 // the code panicked; from format level 6
-	CodecFailed          ParkCause = 8 // the codec failed; from format level 6
-	NeedsDecision        ParkCause = 9 // the code does not claim its steps after a guarded rewind; from format level 7
+	Panicked             ParkCause = 7 // the code panicked
+	CodecFailed          ParkCause = 8 // the codec failed
+	NeedsDecision        ParkCause = 9 // the code does not claim its steps after a rewind
 
 	lastCause = NeedsDecision
 )
@@ -51,7 +50,7 @@ var reasonCodes = map[ParkCause]reason.Code{
 // MarshalText gives logs in JSON the name too.
 func (c ParkCause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
-// BelowLevel is the name under which instances wait for a format level, with [NoRoom]. It is stored.
+// BelowLevel is the name under which older releases have parked instances that wait for a format level, with [NoRoom].
 const BelowLevel = "format level"
 
 // Parked says why an instance is parked.
@@ -62,7 +61,7 @@ type Parked struct {
 	Version string
 	Reason  string // for people
 
-	// The other fields need format level 6. Read them through [Parked.WithCode].
+	// Rows of releases before 0.5 lack the other fields. Read them through [Parked.WithCode].
 	Why reason.Reason
 	// Recorded, Decided and Site are those of a [history.Trouble].
 	Recorded, Decided, Site string
@@ -102,11 +101,8 @@ func (p Parked) keyCode() reason.Code {
 	return reasonCodes[p.Cause]
 }
 
-// StoredAt returns what is stored at a format level: from level 6 a code that fits the cause, and before only the text.
-func (p Parked) StoredAt(level int) Parked {
-	if level < history.EffectsLevel {
-		return Parked{Cause: p.Cause, Name: p.Name, Version: p.Version, Reason: p.Reason}
-	}
+// Stored returns what is stored: p with a code that fits the cause.
+func (p Parked) Stored() Parked {
 	p.Why = p.Why.Or(p.keyCode())
 	return p
 }

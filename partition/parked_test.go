@@ -3,28 +3,30 @@ package partition
 import (
 	"testing"
 
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
 func TestOnlyRowsWithoutACodeAreReadByTheirText(t *testing.T) {
 	const text = "decode: the payload key is missing: its ID is 0a"
 	for _, c := range []struct {
-		level       int
+		old         bool // a release before 0.5 has stored only the text
 		given, want reason.Reason
 	}{
-		{history.EffectsLevel - 1, reason.NoKey.With("ff"), reason.NoKey.With("0a")},
-		{history.EffectsLevel, reason.NoKey.With("ff"), reason.NoKey.With("ff")},
-		{history.EffectsLevel, reason.Reason{}, reason.StateMismatch.With()},
-		{history.EffectsLevel, reason.WorkerBusy.With("w"), reason.StateMismatch.With()},
+		{true, reason.Reason{}, reason.NoKey.With("0a")},
+		{false, reason.NoKey.With("ff"), reason.NoKey.With("ff")},
+		{false, reason.Reason{}, reason.StateMismatch.With()},
+		{false, reason.WorkerBusy.With("w"), reason.StateMismatch.With()},
 	} {
 		p := Parked{Cause: StateMismatch, Name: "@book", Reason: text, Why: c.given}
-		r, err := DecodeRecord((&Record{Parked: p.StoredAt(c.level)}).Encode())
+		if !c.old {
+			p = p.Stored()
+		}
+		r, err := DecodeRecord((&Record{Parked: p}).Encode())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := r.Parked.WithCode().Why; got != c.want {
-			t.Errorf("%v is %v at level %d, want %v", c.given, got, c.level, c.want)
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

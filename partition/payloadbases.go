@@ -59,7 +59,7 @@ type payloadBase struct {
 	cost   int   // of its chain
 	usedIn int64 // the last episode that wrote it, or referred to it
 
-	// These need format level 6.
+	// Bases of releases before 0.5 lack these.
 	seenAt int64 // the last event that had it, from 1; 0 unless it is an input or continues one, and has no successor
 	lease  int64 // in events after that
 	marks  delta.Marks
@@ -123,7 +123,6 @@ type payloadWriter struct {
 	episode int64
 	rows    []PayloadRow
 	at      int64 // the present event in the history, from 1
-	leases  bool  // the format level allows them
 }
 
 func hasLargePayload(events []history.Event) bool { return slices.ContainsFunc(events, isLarge) }
@@ -141,7 +140,7 @@ func (w *payloadWriter) encode(events []history.Event) (_ episodeRow, data []byt
 		}
 		w.cache.keepOnly(w.bases)
 		w.cache.Trim(writerCacheBytes)
-		ref, err := w.add(history.PayloadOf(e.Body), w.leases && e.IsSent())
+		ref, err := w.add(history.PayloadOf(e.Body), e.IsSent())
 		if err != nil {
 			return row, nil, err
 		}
@@ -317,7 +316,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 		appendHistory(s, a, r, fx.Row)
 		return nil
 	}
-	w := payloadWriter{bases: slices.Clone(r.bases), episode: r.Episodes, at: r.Events, leases: !t.Ended.IsZero()}
+	w := payloadWriter{bases: slices.Clone(r.bases), episode: r.Episodes, at: r.Events}
 	w.cache, w.fetch = t.Payloads, func(id payloadID) ([]byte, error) {
 		if id.episode() == w.episode { // the store does not have it yet
 			return w.rows[(id-firstPayload(w.episode))/2].Data, nil

@@ -34,7 +34,6 @@ func TestManyConversations(t *testing.T) {
 			rng := rand.New(rand.NewPCG(1, 1))
 			introduction, threads := words(rng, c.introduction), make([][][]byte, c.threads)
 			g := newAgent(t, new(PayloadCache), nil, call(nil))
-			g.ended = at(0)
 			for step := range steps {
 				if c.shuffled {
 					rng.Shuffle(len(threads), func(i, j int) { threads[i], threads[j] = threads[j], threads[i] })
@@ -72,7 +71,6 @@ func TestManyConversations(t *testing.T) {
 func TestRecordWithoutConversationsStaysSmall(t *testing.T) {
 	for _, passes := range []int{1, 3} { // of each item, through steps that add to it
 		rng, g := rand.New(rand.NewPCG(1, 1)), newAgent(t, new(PayloadCache), nil, call(nil))
-		g.ended = at(0)
 		for range 600 / passes {
 			item := words(rng, 3000)
 			for i := range passes {
@@ -99,7 +97,6 @@ func TestBaseOfTheSameTurnLeavesTheCache(t *testing.T) {
 func TestRecordOfAPipelineStaysSmall(t *testing.T) {
 	const atOnce = 20
 	rng, g := rand.New(rand.NewPCG(1, 1)), newAgent(t, new(PayloadCache), nil, call(nil))
-	g.ended = at(0)
 	var items [][]byte
 	for i := range 600 {
 		items = append(items, words(rng, 8000))

@@ -57,7 +57,7 @@ type payloadRef struct {
 }
 
 // refsVersion begins the row of an episode with large payloads. An array of their references follows, and then the
-// events without these payloads. Programs below format level 5 refuse this version.
+// events without these payloads.
 const refsVersion = 2
 
 // encodeEpisodeRow returns the row of an episode. The events of refs must have no payloads.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -24,10 +23,9 @@ type agent struct {
 	t       *testing.T
 	s       *mapStore
 	r       *Record
-	cache   *PayloadCache // nil: the format level is below 5
+	cache   *PayloadCache // nil: payloads are stored whole
 	want    [][]history.Event
-	pending []int32   // activities
-	ended   time.Time // set from format level 6 on
+	pending []int32 // activities
 }
 
 func newAgent(t *testing.T, cache *PayloadCache, input history.Payload, first ...history.Body) *agent {
@@ -43,7 +41,7 @@ func (g *agent) turn(arrived []history.Body, decided ...history.Body) {
 	g.t.Helper()
 	stored, err := ReadInbox(g.s, anAddress)
 	must(g.t, err)
-	turn := Turn{Began: at(0), Ended: g.ended, Messages: stored, Payloads: g.cache}
+	turn := Turn{Began: at(0), Ended: at(0), Messages: stored, Payloads: g.cache}
 	for _, b := range arrived {
 		turn.Messages = append(turn.Messages, &InboxMessage{Event: event(b)})
 	}
@@ -161,10 +159,11 @@ func (g *agent) rewind(p history.Payload) {
 	failed, other := g.pending[len(g.pending)-2], g.pending[len(g.pending)-1]
 	g.turn([]history.Body{&history.TaskFailed{TaskID: failed, Failure: failure}}, call(p[3:]))
 	g.turn([]history.Body{&history.TaskCompleted{TaskID: other, Result: p[4:]}}, &history.ExecutionCompleted{Status: history.Failed, Failure: failure})
-	fx, err := RewindAs(WholeInputs, g.s, anAddress, g.r, "", at(0))
+	again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "model"}, {Choice: history.Ignore, Step: "model"}}}
+	fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{Guard: again}, at(0)) // the agent goes on with other steps
 	must(g.t, err)
 	g.resumed(fx)
-	kept, err := ReadKept(g.s, anAddress)
+	kept, err := ReadKept(g.s, anAddress, nil)
 	must(g.t, err)
 	inbox, err := ReadInbox(g.s, anAddress)
 	must(g.t, err)
@@ -183,7 +182,7 @@ func (g *agent) fork(episodes int, e history.ExecutionID) {
 		rows, payloads = append(rows, e.Row), append(payloads, e.Payloads...)
 		return true
 	}))
-	f, err := ReadForkOf(rows, payloads, "other")
+	f, err := ReadFork(rows, payloads, "other")
 	must(g.t, err)
 	g.s, g.r = newMapStore(), NewRecord(f.Started(e, at(0)), at(0))
 	g.r.Listing = ToBeListed
@@ -244,9 +243,6 @@ func TestPayloadsAreReadBack(t *testing.T) {
 			}
 			g, upgradeAt := newAgent(t, nil, all[0], call(next())), rng.IntN(8)
 			for i := range 40 {
-				if i == upgradeAt+int(seed) {
-					g.ended = at(0)
-				}
 				switch n := rng.IntN(20); {
 				case i == upgradeAt, n == 0 && g.cache != nil: // or another leader has taken over
 					g.cache = new(PayloadCache)
@@ -370,7 +366,7 @@ func TestPassedOnPayload(t *testing.T) {
 		t.Errorf("the history has %d bytes", size)
 	}
 	if !maps.EqualFunc(run(new(PayloadCache), largePayloadBytes-1).s.rows, run(nil, largePayloadBytes-1).s.rows, bytes.Equal) {
-		t.Error("small payloads have other rows than below format level 5")
+		t.Error("small payloads have other rows than without a cache")
 	}
 }
 
@@ -385,8 +381,14 @@ func shortConversation(t *testing.T) *agent {
 
 func TestGoldenPayloads(t *testing.T) {
 	g := shortConversation(t)
+	for i := range g.r.bases { // as before release 0.5, which had no leases
+		g.r.bases[i].seenAt = 0
+	}
+	g.s.Set(anAddress.RecordKey(), g.r.Encode())
+	var err error
+	g.r, err = ReadRecord(g.s, anAddress)
+	must(t, err)
 	goldenRows(t, g.s, "testdata/payloads.golden.txt")
-	g.ended = at(0)
 	for _, n := range []int{100, 200} {
 		g.step(nil, append(bytes.Repeat([]byte("a"), largePayloadBytes), words(rand.New(rand.NewPCG(1, 1)), n)...))
 	}

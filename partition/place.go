@@ -56,8 +56,6 @@ type Place struct {
 	Rewound bool
 	Reason  string
 
-	// The other fields need [history.EffectsLevel].
-
 	Age history.QueueAge
 	// away is set while the code has given its place up, or the run has booked one. The owner may have the ticket.
 	away bool
@@ -152,8 +150,7 @@ func AskInstead(a Address, r *Record, now time.Time) []OutboxMessage {
 
 // AskAhead returns the ask with which an instance puts a run in line that it starts or rewinds with m, and notes that in m. So its
 // starts keep their order. For a later start time, it is a booking.
-// It returns nil if m is no such start, or if the run must ask by itself. It needs
-// [history.EffectsLevel].
+// It returns nil if m is no such start, or if the run must ask by itself.
 func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	started, ok := m.Event.Body.(*history.ExecutionStarted)
 	rewind, rewinds := m.Event.Body.(*history.ExecutionRewound)
@@ -256,7 +253,7 @@ func releasePlace(s Store, a Address, r *Record, t Turn, end *history.ExecutionC
 	if p == nil || !p.Has(p.Ticket) {
 		return nil
 	}
-	m := &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket, Away: end == nil && !t.Ended.IsZero()}
+	m := &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket, Away: end == nil}
 	if p.away {
 		m.Age = r.scheduledAge()
 	}
@@ -295,7 +292,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 		return
 	}
 	w.r.Place.Displaced = false
-	if w.dated && !w.forked {
+	if !w.forked {
 		w.r.Place.Age = w.r.QueueAge()
 	}
 	switch state, decision := w.placeAtCut(); state {
@@ -396,13 +393,12 @@ func PlaceBytes(r *Record, decision history.Body) int {
 }
 
 // QueueAge returns the age with which a run in a queue comes back. If the owner has told it none, as before
-// [history.EffectsLevel], the time of its start stands in.
+// release 0.5, the time of its start stands in.
 func (r *Record) QueueAge() history.QueueAge {
 	return cmp.Or(r.Place.Age, max(history.QueueAge(r.Created.UnixNano()), r.scheduledAge()))
 }
 
-// BookPlace returns the booking of a new instance with a start time, if it needs one. The caller writes the record. It
-// needs [history.EffectsLevel].
+// BookPlace returns the booking of a new instance with a start time, if it needs one. The caller writes the record.
 func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
 	p := r.Place
 	if p == nil || r.scheduledAge() == 0 || WhyNotQueued(a, r) != nil {

@@ -19,7 +19,7 @@ func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
 		for created, loses := range map[time.Time]bool{at(1): true, at(3): false} {
 			s, a := newMapStore(), QueueAddress{Partition: 7, Hub: "default", Name: "runs"}
 			send := func(from history.InstanceID, m *history.QueueMessage, now time.Time) []OutboxMessage {
-				fx, err := ApplyQueueMessage(s, a, from, m, now)
+				fx, err := ApplyQueueMessage(nil, s, a, from, m, now)
 				must(t, err)
 				return fx.Messages
 			}
@@ -27,7 +27,7 @@ func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
 			if otherHasAge {
 				send("other", &history.QueueMessage{Op: history.QueueRelease}, at(2))
 			}
-			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, Plan: &rewind.Plan{Past: &rewind.Past{}}, dated: true}
+			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, Plan: &rewind.Plan{Past: &rewind.Past{}}}
 			refusal, err := ReadDisplacement(s, a, "", w.r.QueueAge(), at(4))
 			must(t, err)
 			var fx Effects
@@ -75,7 +75,7 @@ func orderedQueue(t *testing.T, now *time.Time, limits history.QueueLimits) func
 	return func(from history.InstanceID, m history.QueueMessage, want string) (age history.QueueAge) {
 		t.Helper()
 		m.Ordered, m.Entry = true, history.QueueEntry{Queue: a.Name, Limits: &limits}
-		fx, err := ApplyQueueMessage(s, a, from, &m, *now)
+		fx, err := ApplyQueueMessage(nil, s, a, from, &m, *now)
 		must(t, err)
 		var got []string
 		for _, sent := range fx.Messages {

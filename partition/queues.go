@@ -14,7 +14,7 @@ type (
 	QueueAddress = queues.Address
 )
 
-// The reasons why [ChangeQueueAt] does nothing.
+// The reasons why [ChangeQueue] does nothing.
 var (
 	ErrQueueUnknown = queues.ErrUnknown
 	ErrQueueInUse   = queues.ErrInUse
@@ -28,9 +28,9 @@ func ReadDisplacement(r Reader, a QueueAddress, key string, age history.QueueAge
 // ValidateQueueChange is [queues.ValidateChange].
 func ValidateQueueChange(c history.QueueChange) error { return queues.ValidateChange(c) }
 
-// ChangeQueueAt is [queues.Change].
-func ChangeQueueAt(level int, s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
-	return queues.Change(level, s, a, c, now)
+// ChangeQueue is [queues.Change].
+func ChangeQueue(s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
+	return queues.Change(s, a, c, now)
 }
 
 // DeleteIdleQueues is [queues.DeleteIdle].
@@ -43,8 +43,8 @@ func EndQueueGrace(s Store, timer Timer, now time.Time) (QueueAddress, QueueEffe
 	return queues.EndGrace(s, timer, now)
 }
 
-// ApplyQueueMessageIn is [queues.Apply].
-func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
+// ApplyQueueMessage is [queues.Apply].
+func ApplyQueueMessage(partitionOf func(history.Slot) uint32, s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
 	return queues.Apply(partitionOf, s, a, from, m, now)
 }
 
@@ -66,14 +66,4 @@ func ReadQueue(r Reader, a QueueAddress, query history.QueueQuery) (d history.Qu
 // ReadQueuePosition is [queues.ReadPosition].
 func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.InstanceID) (p history.QueuePosition, state history.CauseState, err error) {
 	return queues.ReadPosition(r, a, key, id)
-}
-
-// ChangeQueue is [ChangeQueueAt] at the lowest format level.
-func ChangeQueue(s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
-	return ChangeQueueAt(0, s, a, c, now)
-}
-
-// ApplyQueueMessage is [ApplyQueueMessageIn] for a caller that does not know the partitions of slots.
-func ApplyQueueMessage(s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
-	return ApplyQueueMessageIn(nil, s, a, from, m, now)
 }

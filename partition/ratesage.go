@@ -19,9 +19,6 @@ func (a *Activity) DeclaredAt() time.Time {
 
 // declared returns [Activity].Declared for a decision that is pending again. Its rates are as old as it is.
 func (w *rewinding) declared(d *rewind.Decision) time.Time {
-	if !w.dated {
-		return time.Time{}
-	}
 	return cmp.Or(w.r.ratesInInput(), d.Time)
 }
 

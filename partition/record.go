@@ -104,7 +104,7 @@ type Record struct {
 	Retries []history.CodeRetry
 	// Skipped are the newest events and updates that the code has skipped, for people. They stay after the end.
 	Skipped []history.Untaken
-	// BufferedBytes is the payload of what Buffered counts. It is 0 below format level 5. After the end, it is the
+	// BufferedBytes is the payload of what Buffered counts. Releases before 0.4 left it 0. After the end, it is the
 	// count of reserveUntaken.
 	BufferedBytes int64
 	// Place is what the instance has of its queue. Nil: it is in none.
@@ -114,7 +114,7 @@ type Record struct {
 	// Saved is how many bytes the history saves because it stores large payloads once. SavedSent is the part of that
 	// in what the code has sent.
 	Saved, SavedSent int64
-	// Writer is the [history.Batch].Writer of an entity's state, or the release of the last turn; see noteRelease. It is 0 below format level 6.
+	// Writer is the [history.Batch].Writer of an entity's state, or the release of the last turn; see noteRelease.
 	Writer uint64
 	// Undone is the choice of the last rewind. It holds for the children that are rewound with the instance.
 	Undone history.Undone
@@ -123,65 +123,64 @@ type Record struct {
 	// strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	strays *history.Strays
 	// repeated is set in a queue once an activity has succeeded while an earlier attempt may run, until a release has
-	// said so. It needs format level 7.
+	// said so.
 	repeated bool
 	// hasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
 	hasSaga, BelowSaga bool
 	// Look is the [history.Episode.Look] of the last turn. Looked are the earlier ones since the code has last waited.
 	Look   string
 	Looked []string
-	// Restarts are the runs before this one, oldest first. They need format level 6.
+	// Restarts are the runs before this one, oldest first.
 	Restarts []history.RestartedRun
 	// Unread and OldestUnread are those of the last [history.Episode], for an end without the code. No limit counts them.
 	// After a rewind or a fork, they come from recallUntaken.
 	Unread       int
 	OldestUnread []history.Untaken
-	// unlistedUpdates is how many of the Buffered are updates, if Untaken is full of events. It needs format level 6.
+	// unlistedUpdates is how many of the Buffered are updates, if Untaken is full of events.
 	unlistedUpdates int
 	// Caller is the Writer of the orchestration that has started this one, at that time.
 	Caller uint64
-	// Earlier are the executions before this one whose histories are kept, oldest first. They need format level 6.
+	// Earlier are the executions before this one whose histories are kept, oldest first.
 	Earlier []Earlier
-	// AdoptedInFirst keeps [Record.InFirstExecution] true after [Adopt] has replaced FirstExecution. It needs format level 6.
+	// AdoptedInFirst keeps [Record.InFirstExecution] true after [Adopt] has replaced FirstExecution.
 	AdoptedInFirst bool
 	// WasUnclear is set for a child whose outcome was unknown before its last rewind. FollowsUnclear is set if a
 	// [history.Note].Unclear has named another run: this one cannot learn what that has done, so its parent gets no
 	// clear failure.
 	WasUnclear, FollowsUnclear bool
-	// Edition is the one that the history records; 0: none. It needs format level 7.
+	// Edition is the number of the rules that the history records; 0: none. See oldrules.go.
 	Edition int
-	// FollowsEdition is set if a worker of an SDK has run the execution before this one with an edition.
+	// FollowsEdition is set if a worker of an SDK has run the execution before this one, which had such a record.
 	FollowsEdition bool
 	// Overrun is the failure with which the run must end after its cleanup, because it has exceeded a limit.
-	// DroppedEvents counts the events that had no room since. Both need edition 2.
+	// DroppedEvents counts the events that had no room since. Both need [Record.CleansUp].
 	Overrun       *history.Failure
 	DroppedEvents int64
 	// Release names the release that ran the orchestrator last. OtherReleases have run earlier turns, attempts or children. They
-	// stay when the run continues as new or is rewound, are not changed in place, and need format level 7.
+	// stay when the run continues as new or is rewound, and are not changed in place.
 	Release       string
 	OtherReleases []string
-	// Home names the release of Go workers that has made the inputs of a run of edition 2: that of its last recorded
-	// turn, or else of its parent or original. It needs format level 7.
+	// Home names the release of Go workers that has made the inputs of a run that stays with its release: that of its
+	// last recorded turn, or else of its parent or original.
 	Home string
 	// Backlog is that of the last [history.Episode].
 	Backlog []history.Untaken
-	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others. They need
-	// format level 7.
+	// inherited are the newest events that replaced runs have not taken; moreInherited counts the others.
 	inherited     []history.Untaken
 	moreInherited int64
-	// EditionUnknown is set from that level on if the execution has ended before its first turn.
+	// EditionUnknown is set if the execution has ended before its first turn.
 	EditionUnknown bool
-	// Quiet is set if code that lacks recorded steps has taken the last turn; see quiet.go. It needs format level 7.
+	// Quiet is set if code that lacks recorded steps has taken the last turn; see quiet.go.
 	Quiet bool
 	// rewoundUpdates is when the newest update was sent that the code may have taken before a rewind; see
-	// refusedupdates.go. It stays when the run continues as new, and needs format level 7.
+	// refusedupdates.go. It stays when the run continues as new.
 	rewoundUpdates time.Time
 	// unseenUpdates are the updates in the history that the code has not taken. After the end, they are those that the
-	// server has refused. They need edition 2.
+	// server has refused. They need [Record.TracksMessages].
 	unseenUpdates history.Unseen
 
 	checks *checks // see tocheck.go; nil: there are none
-	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
+	guard  *guard  // see guard.go; nil: the execution has had no rewind, or only one without a guard
 
 	bases []payloadBase // see payloadbases.go
 

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
-// From edition 2 on, an update that fails before the code has taken it is refused, even if the history has it. Its caller
-// learns that it had no effect, and may send it again. So no rewind may deliver it.
+// An update that fails before the code has taken it is refused, even if the history has it. Its caller learns that it had
+// no effect, and may send it again. So no rewind may deliver it. This needs [Record.TracksMessages].
 //
 // If the code ends the run, its replies say which updates these are. If the server ends it, the record does.
 //
@@ -52,7 +52,7 @@ func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error
 	if !t.endsWithoutCode() {
 		if t.Episode.Completion() != nil {
 			r.unseenUpdates = nil
-		} else if !t.ByServer && t.edition(r) >= 2 {
+		} else if !t.ByServer && r.tracksMessagesIn(t) {
 			r.unseenUpdates = t.Episode.Unseen.Updates()
 		}
 		return nil
@@ -98,10 +98,10 @@ func noteUnseenUpdates(s Store, a Address, r *Record, t Turn, fx *Effects) error
 }
 
 // RefuseUntaken remembers the refusal of an update that no recorded turn has taken, and returns it. t ends the run. It
-// returns nil before edition 2, and if the code may have taken the update before a rewind or in a lost turn.
+// returns nil if the code does not track messages, or may have taken the update before a rewind or in a lost turn.
 func RefuseUntaken(s Store, a Address, r *Record, t Turn, e history.Event) (*history.UpdateCompleted, error) {
 	u := e.Body.(*history.UpdateRequested)
-	if r.Edition < 2 && !r.EditionUnknown || !u.Sent.After(r.rewoundUpdates) || t.MayHaveLost(e) {
+	if !r.TracksMessages() && !r.EditionUnknown || !u.Sent.After(r.rewoundUpdates) || t.MayHaveLost(e) {
 		return nil, nil
 	}
 	refusal := &history.UpdateCompleted{Request: u.Request, Sent: u.Sent, Name: u.Name, Failure: &history.Failure{

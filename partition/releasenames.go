@@ -73,9 +73,9 @@ func (r *Record) noteReleaseNames(t *Turn) error {
 func (r *Record) noteHome(t Turn) {
 	switch e := &t.Episode; {
 	case e.Release == 0: // no code has run
-	case e.OnGoWorker && t.edition(r) >= 2:
+	case e.OnGoWorker && r.staysWithReleaseIn(t):
 		r.Home = e.ReleaseName
-	case !e.OnGoWorker || e.ReleaseName != r.Home: // a child of an earlier edition keeps only its parent's
+	case !e.OnGoWorker || e.ReleaseName != r.Home: // a child with old rules keeps only its parent's
 		r.Home = ""
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// noteRelease sets [Record].Writer. A run on a node needs it only for the starts of its children, and from edition 2
-// on to tell which fields of messages it has read.
+// noteRelease sets [Record].Writer. A run on a node needs it to tell which fields of messages it has read. With old
+// rules, it needs it only for the starts of its children.
 func noteRelease(r *Record, t Turn) {
 	startsChild := func(e history.Event) bool { return e.Body.Kind() == history.KindSubOrchestrationInstanceCreated }
-	if e := &t.Episode; e.Release != 0 && !t.Ended.IsZero() && (e.OnGoWorker || r.Writer != 0 ||
-		t.edition(r) >= 2 || slices.ContainsFunc(e.Decided, startsChild)) {
+	if e := &t.Episode; e.Release != 0 && (e.OnGoWorker || r.Writer != 0 ||
+		r.staysWithReleaseIn(t) || slices.ContainsFunc(e.Decided, startsChild)) {
 		r.Writer = e.Release
 	}
 }
@@ -194,7 +194,7 @@ func recentRun(id history.InstanceID, rec *Record) RecentRun {
 			}
 		}
 	}
-	if rec.Edition > 0 {
+	if rec.recordsRules() {
 		run.Steps-- // its record is no step
 	}
 	if rec.Caller != 0 && rec.Parent != nil {

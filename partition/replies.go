@@ -228,7 +228,7 @@ type movableUpdate struct {
 	answer Answer
 }
 
-// movableUpdates returns those in the history. There are none below format level 6.
+// movableUpdates returns those in the history.
 func (w *rewinding) movableUpdates(s Reader) (all []movableUpdate, _ error) {
 	for _, u := range slices.DeleteFunc(withoutReply(w.Past.Rows), w.isRefused) {
 		if answer, err := ReadAnswer(s, w.a, ByMinute, u.Request, u.Sent); err != nil {

@@ -29,32 +29,15 @@ const (
 	maxResentBytes = 16 << 20
 )
 
-// RewindForm says what a rewind may write, so that all nodes can read it.
-type RewindForm uint8
-
-const (
-	// NoChildIDs is [HashedInputs] without [history.ExecutionRewound].Children.
-	NoChildIDs RewindForm = iota
-	// HashedInputs also stores hashes of the encoded inputs. Older programs find kept decisions only by these.
-	HashedInputs
-	// WholeInputs stores the inputs, and no hashes of them.
-	WholeInputs
-	// WithNotes also writes a [history.Note], and keeps local activities.
-	WithNotes
-	// WithUpdates also remembers which updates the code may have taken. It needs [history.EditionLevel].
-	WithUpdates
-)
-
 // RewindOptions say how an instance is rewound.
 type RewindOptions struct {
-	Form   RewindForm
 	Reason string
-	// Undone and Notes need the form [WithNotes]. Notes are those that the history lacks.
 	Undone history.Undone
-	Notes  history.Notes
+	// Notes are those that the history lacks.
+	Notes history.Notes
 	// Asked is the start by which a parent wants the instance again, if [AskAhead] has asked for it.
 	Asked *history.ExecutionStarted
-	// Guard needs [history.EditionLevel]. Runs of edition 2 are guarded without it.
+	// Guard has the operator's choices; nil: there are none.
 	Guard *history.Guard
 	// WithParent is set if its parent wants the instance again. It then forgets a cancellation.
 	WithParent bool
@@ -62,32 +45,16 @@ type RewindOptions struct {
 	forecast bool // nothing will be written
 }
 
-// Rewind is [RewindAs] with the form [HashedInputs], or [NoChildIDs] if keepChildIDs is false.
-func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChildIDs bool) (fx Effects, err error) {
-	if !keepChildIDs {
-		return RewindAs(NoChildIDs, s, a, r, reason, now)
-	}
-	return RewindAs(HashedInputs, s, a, r, reason, now)
-}
-
-// RewindAs is [RewindWith] with only a form and a reason.
-func RewindAs(form RewindForm, s Store, a Address, r *Record, reason string, now time.Time) (fx Effects, err error) {
-	return RewindWith(RewindOptions{Form: form, Reason: reason}, s, a, r, now)
-}
-
-// RewindWith lets an instance that has ended run on from before its failure. The caller carries out the
+// Rewind lets an instance that has ended run on from before its failure. The caller carries out the
 // effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
-func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (fx Effects, err error) {
+func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
 	w, err := planRewind(s, a, r, o)
 	if err != nil {
 		return fx, err
 	}
-	if o.Form == NoChildIDs {
-		w.children = nil
-	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
 	r.Undone, w.asked = o.Undone, o.Asked
-	if f := failureForParent(a, w.Past.End); o.Form >= WithNotes && r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
+	if f := failureForParent(a, w.Past.End); r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
 		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly
 	}
 	if err := w.forgetLate(); err != nil {
@@ -120,9 +87,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.markSeenUpdates(); err != nil {
 		return fx, err
 	}
-	if o.Form >= WithUpdates || w.Guard != nil { // a guard has that level, too
-		w.noteRewoundUpdates()
-	}
+	w.noteRewoundUpdates()
 	w.returnMessages()
 	if err := w.raiseGuard(); err != nil {
 		return fx, err
@@ -146,10 +111,9 @@ type rewinding struct {
 	r *Record
 	*rewind.Plan
 	sizes  []historySize   // see [storedPast]
-	extra  []byte          // of the event of the rewind; nil below [WithNotes]
+	extra  []byte          // of the event of the rewind
 	late   map[int32]*kept // outcomes that came too late for the history
 	shared int             // rows for the tries of activities
-	hashed bool            // see [HashedInputs]
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -157,7 +121,6 @@ type rewinding struct {
 	// untaken are the events that were in the inbox at the end, or came later.
 	untaken      []history.Event
 	untakenRows  int
-	dated        bool // it may write [Activity].Declared
 	movable      []movableUpdate
 	needsRepeats bool // see [RewindForecast].NeedsRepeats
 	// children keep their generated IDs.
@@ -189,11 +152,8 @@ func (w *rewinding) shorten() error {
 	return r.recallUntaken(w.Past.Rows[:w.Cut])
 }
 
-// recallCancellation lets the record show a cancellation that a guarded rewind keeps.
+// recallCancellation lets the record show a cancellation that the rewind keeps.
 func (w *rewinding) recallCancellation() {
-	if w.Guard == nil {
-		return
-	}
 	for _, events := range w.Past.Rows[:w.Cut] {
 		for _, e := range events {
 			if b, ok := e.Body.(*history.ExecutionCancelRequested); ok && w.r.CancelRequested.IsZero() {
@@ -203,7 +163,7 @@ func (w *rewinding) recallCancellation() {
 	}
 }
 
-// measure sets what the record says about the length and the edition of the history.
+// measure sets what the record says about the length and the rules of the history.
 func (r *Record) measure(rows [][]history.Event) {
 	r.Episodes, r.Events, r.LastID, r.Edition, r.EditionUnknown = int64(len(rows)), 0, history.NoID, 0, false
 	for _, events := range rows {
@@ -327,7 +287,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			pause := w.pause
 			if d == w.WaitsAgain {
 				pause = w.now.Sub(d.Time)
-			} else if w.Guard != nil {
+			} else if !w.forked {
 				pause += w.Past.StoodStill(d)
 			}
 			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(pause), Step: b.Step}, fx)

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -27,7 +28,7 @@ func TestRewindOfManyEvents(t *testing.T) {
 			{ID: 1, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
 		}}})
 		rows := len(s.rows)
-		_, err := Rewind(s, anAddress, r, "", at(3), true)
+		_, err := Rewind(s, anAddress, r, RewindOptions{}, at(3))
 		if !errors.Is(err, want) || want != nil && len(s.rows) != rows {
 			t.Errorf("rewind with %d events: %v; %d rows before, %d afterwards", events, err, rows, len(s.rows))
 		}
@@ -59,7 +60,7 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: activities}})
 		apply(t, s, r, turn)
 		if name == "recorded" {
-			if _, err := Rewind(s, anAddress, r, "", at(2), true); !errors.Is(err, ErrNotRewindable) {
+			if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, ErrNotRewindable) {
 				t.Errorf("rewind: %v", err)
 			}
 		}
@@ -80,12 +81,12 @@ func TestLongHistoryIsNotRewound(t *testing.T) {
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "long", ExecutionID: "x1"}, at(0))
 	r.Status, r.Events = history.Failed, maxPastEvents+1
-	if _, err := Rewind(s, anAddress, r, "", at(2), true); !errors.Is(err, ErrNotRewindable) || len(s.rows) > 0 {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, ErrNotRewindable) || len(s.rows) > 0 {
 		t.Errorf("%v, and %d rows were written", err, len(s.rows))
 	}
 }
 
-// Below level 6, an end by the server does not record the rewind that still waits in the inbox.
+// Before release 0.5, an end by the server did not record the rewind that still waited in the inbox.
 func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
 	s := newMapStore()
 	started := &history.ExecutionStarted{Name: "order", ExecutionID: "x1"}
@@ -98,7 +99,7 @@ func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
 	apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{TaskID: 0, Failure: failure})}}, Episode: history.Episode{Decided: []history.Event{
 		{ID: 1, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
 	}}})
-	if _, err := RewindAs(WholeInputs, s, anAddress, r, "", at(2)); err != nil {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); err != nil {
 		t.Fatal(err)
 	}
 	waiting, err := ReadInbox(s, anAddress)
@@ -108,10 +109,10 @@ func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
 	terminated := &history.ExecutionCompleted{Status: history.Terminated}
 	apply(t, s, r, Turn{Began: at(3), ByServer: true, Waiting: waiting, Episode: history.Episode{Decided: []history.Event{{ID: 1, Body: terminated}}}})
 
-	if f, err := ForecastRewindWith(RewindOptions{Form: WithNotes}, s, anAddress, r); !errors.Is(err, ErrNotRewindable) || !f.Interrupted {
+	if f, err := ForecastRewind(s, anAddress, r, RewindOptions{}); !errors.Is(err, ErrNotRewindable) || !slices.Contains(f.Plan.Objections, history.ObjectionInterrupted) {
 		t.Errorf("the forecast is %+v, %v", f, err)
 	}
-	if _, err := RewindWith(RewindOptions{Form: WithNotes, Undone: history.Undone("").AllowRepeats()}, s, anAddress, r, at(4)); err != nil {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{Undone: history.Undone("").AllowRepeats()}, at(4)); err != nil {
 		t.Errorf("with repeats: %v", err)
 	}
 }

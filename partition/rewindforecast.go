@@ -22,19 +22,12 @@ type RewindForecast struct {
 	LacksNotes bool `msgpack:",omitempty"`
 	// NeedsNotes is set if the rewind is not safe without them.
 	NeedsNotes bool `msgpack:",omitempty"`
-	// Dated names the first steps that a later time might make act twice. They are set even if the rewind is refused.
-	Dated []string `msgpack:",omitempty"`
-	// Handled names the first failed steps that would run again, although later steps may depend on their failure.
-	// They are set even if the rewind is refused.
-	Handled []string `msgpack:",omitempty"`
 	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
 	// are set even if the rewind is refused.
 	Unrepeatable []string `msgpack:",omitempty"`
 	// NeedsRepeats is set if any check for repeated work refuses the rewind, and repeats are not allowed.
 	NeedsRepeats bool `msgpack:",omitempty"`
-	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
-	Interrupted bool `msgpack:",omitempty"`
-	// Uncancels is set if a run of edition 2 was canceled, and would forget that.
+	// Uncancels is set if the run was canceled, and would forget that.
 	Uncancels bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
@@ -50,11 +43,11 @@ type WantedChild struct {
 	Parent, ID  history.InstanceID
 	Name        string
 	Conditional bool // as in [history.Rerun]
-	// MustExist is set if it may have run, and the history of its parent is guarded. A new start would repeat its effects.
+	// MustExist is set if it may have run. A new start would repeat its effects.
 	MustExist bool `msgpack:",omitempty"`
 	// Canceled is set if its parent has asked it to end.
 	Canceled bool `msgpack:",omitempty"`
-	// TakenIn is set in a guarded rewind if it has failed because an ID was taken. That execution of the parent has got
+	// TakenIn is set if it has failed because an ID was taken. That execution of the parent has got
 	// the failure, for the decision TakenTask.
 	TakenIn   history.ExecutionID `msgpack:",omitempty"`
 	TakenTask int32               `msgpack:",omitempty"`
@@ -71,22 +64,16 @@ func (c WantedChild) WasKeptOutBy(parent *history.ParentInstance) bool {
 }
 
 // ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
-func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error) {
-	return ForecastRewindWith(RewindOptions{}, s, a, r)
-}
-
-// ForecastRewindWith is [ForecastRewind] for [RewindWith].
-func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f RewindForecast, err error) {
-	o.Form, o.forecast = max(o.Form, WholeInputs), true
+func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f RewindForecast, err error) {
+	o.forecast = true
 	w, err := planRewind(s, a, r, o)
 	if w == nil {
 		return f, err
 	}
-	f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
-	f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
+	f.Undone, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), r.Worker == nil && w.Past.MayLackNotes()
+	f.Unrepeatable, f.Uncancels = w.Unrepeatable, w.Uncancels
 	f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
-	f.Uncancels = w.Uncancels && r.Edition >= 2
-	f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
+	f.NeedsNotes = f.LacksNotes && w.MayForgetUndo()
 	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 		f.QueueAge = r.QueueAge()
 	}
@@ -114,8 +101,8 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				c := WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
-					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance], Canceled: canceled[b.Instance]}
-				if last := taken[b.Instance]; last != nil && w.Guard != nil {
+					MustExist: ran[b.Instance], Canceled: canceled[b.Instance]}
+				if last := taken[b.Instance]; last != nil {
 					c.TakenIn, c.TakenTask = last.EndedUnder, last.ID
 				}
 				f.Children = append(f.Children, c)

@@ -20,7 +20,7 @@ func TestRewindOfACallThatWasTooLarge(t *testing.T) {
 			g.r.Worker = &history.WorkerState{}
 			g.turn([]history.Body{&history.TaskCompleted{TaskID: 0, Result: result}}, refused)
 			g.turn(nil, &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: "too large"}})
-			fx, err := RewindAs(WholeInputs, g.s, anAddress, g.r, "", at(0))
+			fx, err := Rewind(g.s, anAddress, g.r, RewindOptions{}, at(0))
 			must(t, err)
 			if g.r.Episodes != 1 || len(fx.Tasks) > 0 {
 				t.Fatalf("the history keeps %d episodes, want 1; %d activities run again", g.r.Episodes, len(fx.Tasks))

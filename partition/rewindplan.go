@@ -23,9 +23,8 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		return nil, err
 	}
 	plan, refusal := rewind.NewPlan(p.Past, options)
-	w := &rewinding{a: a, r: r, Plan: plan, sizes: p.sizes, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
-	var lost []*rewind.Decision
-	w.children, lost = p.KeptChildren(w.Cut)
+	w := &rewinding{a: a, r: r, Plan: plan, sizes: p.sizes}
+	w.children = p.KeptChildren(w.Cut)
 	refused, err := w.findRefusals()
 	if err != nil {
 		return nil, err
@@ -38,7 +37,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := w.addLateOutcomes(s); err != nil {
 		return nil, err
 	}
-	if o.Form >= WithNotes && !o.forecast {
+	if !o.forecast {
 		note, err := w.Note(o.Undone)
 		if err != nil {
 			return nil, err
@@ -50,25 +49,16 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		w.extra = note.Extra()
 	}
 	allowed := o.Undone.AllowsRepeats()
-	objects := o.Form >= WithNotes && !allowed
 	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
 	if refusal = cmp.Or(refusal, w.CheckSections()); refusal == nil && itemsErr == nil {
 		itemsErr = w.findItems(s, earlier.Left, allowed)
 	}
-	if !objects {
+	if allowed {
 		repeatsErr = nil
 	}
-	if refusal != nil { // a node of release 0.5 would take them for its cause, and refuse the rewind of the parent, too
-		w.AfterClock, w.Handled, w.Unrepeatable = nil, nil, nil
-	}
 	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
-		w.needsRepeats = refusal == nil && objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
+		w.needsRepeats = refusal == nil && !allowed && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
-	}
-	for i, d := range lost {
-		if w.hashed && !d.Skipped {
-			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
-		}
 	}
 	return w, nil
 }
@@ -82,10 +72,10 @@ func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
 	if w.movable, err = w.movableUpdates(s); err != nil {
 		return e, err
 	}
-	if e.Left, err = ReadKept(s, w.a); err != nil {
+	if e.Left, err = ReadKept(s, w.a, nil); err != nil {
 		return e, err
 	}
-	if w.Guard != nil && len(e.Left) > 0 {
+	if len(e.Left) > 0 {
 		if e.Marks, err = readMarks(s, w.a, nil); err != nil {
 			return e, err
 		}
@@ -117,7 +107,7 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	for _, d := range w.Past.Decisions {
 		if d.IsOpen(w.Cut) && d.IsWork() {
 			resent += againBytes(d) + PlaceBytes(w.r, d.Body)
-			if w.Guard != nil && d.Body.Kind() == history.KindSubOrchestrationInstanceCreated {
+			if d.Body.Kind() == history.KindSubOrchestrationInstanceCreated {
 				resent += len(history.Note{Guard: w.Guard}.Extra())
 			}
 		}

@@ -16,9 +16,10 @@ func (r *Record) Schedule() (string, bool) {
 	return schedule.NameOf(r.Parent.Instance)
 }
 
-// endOperation returns the operation by which a run tells an entity of its end. A schedule also learns the edition.
+// endOperation returns the operation by which a run tells an entity of its end. A schedule on a node of
+// release 0.6 learns from the name that it must keep its times in order.
 func (r *Record) endOperation() string {
-	if _, ok := r.Schedule(); ok && r.Edition >= 2 {
+	if _, ok := r.Schedule(); ok && r.recordsRules() {
 		return schedule.EndedInEdition2Operation
 	}
 	return r.Parent.Operation
@@ -34,7 +35,7 @@ func childExecution(a Address, r *Record, decision int32, child history.Instance
 }
 
 // TellReopened returns the message by which a run tells its schedule, if it has one, that it was rewound, restarted
-// or forked. It needs [history.EditionLevel]. before is the record with which the instance had ended; nil if it is new.
+// or forked. before is the record with which the instance had ended; nil if it is new.
 func TellReopened(a Address, r, before *Record) ([]OutboxMessage, error) {
 	if _, ok := r.Schedule(); !ok {
 		return nil, nil

@@ -12,8 +12,8 @@ import (
 // of all entities of a task hub. So the size of a task hub costs no scan, and what is deleted need not be
 // read for it.
 //
-// Below format level 3, nobody would keep the sizes right, so they are not counted. A history is measured
-// when the instance is listed, and a state counts when it changes.
+// Releases before 0.2 did not count sizes. Their histories are measured when the instance is listed, and their
+// states count when they change.
 
 // sizeStep is by how much an orchestration must grow while it moves to count again. The counts change anyway
 // when it begins, comes to a stand or ends, so running work writes no row for its size.

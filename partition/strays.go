@@ -10,13 +10,13 @@ import (
 // The record of a sub-orchestration collects its [history.Strays]. So its parent learns of them however it ends, and
 // in whichever language it is written. So does that of a run in a queue, for the next run.
 
-func collectsStrays(r *Record, t Turn) bool {
-	return !t.Ended.IsZero() && (r.Parent != nil && r.Parent.Operation == "" || r.Place != nil)
+func collectsStrays(r *Record) bool {
+	return r.Parent != nil && r.Parent.Operation == "" || r.Place != nil
 }
 
 // noteStrays notes the functions that a turn goes on without.
 func noteStrays(a Address, r *Record, t Turn) error {
-	if !collectsStrays(r, t) {
+	if !collectsStrays(r) {
 		return nil
 	}
 	if len(t.Strays) > 0 {
@@ -42,7 +42,7 @@ func noteStrays(a Address, r *Record, t Turn) error {
 			r.strays = r.strays.With(t.Ended, more...)
 		}
 		if len(more) > 0 && r.Place != nil && e.Body.Kind() == history.KindTaskCompleted {
-			note, err := e.Note() // it has strays only from format level 7 on
+			note, err := e.Note()
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func straysOf(id history.InstanceID, e history.Event) ([]history.Stray, error) {
 // notePendingStrays notes what an execution has pending at its end.
 func notePendingStrays(a Address, r *Record, t Turn) {
 	switch {
-	case !collectsStrays(r, t):
+	case !collectsStrays(r):
 	case r.Children > 0: // nobody knows what runs below them
 		r.strays = r.strays.With(t.Ended, history.Stray{})
 	case r.Activities > 0:
@@ -99,10 +99,10 @@ func notePendingStrays(a Address, r *Record, t Turn) {
 
 // straysInPlace returns the functions for which the next run of a queue waits, or nil. What a run has left behind on
 // purpose does not count: all of a run that simply completes, and the children of one that fails. An attempt that was
-// repeated is not left on purpose, and neither is anything from edition 2 on.
+// repeated is not left on purpose, and neither is anything of code that cleans up.
 func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.ExecutionCompleted) (_ *history.Strays, err error) {
 	stopped := end.Status == history.Canceled || end.Status == history.Terminated || !r.CancelRequested.IsZero()
-	if !collectsStrays(r, t) || !stopped && end.Status != history.Failed && !r.repeated && r.Edition < 2 {
+	if !collectsStrays(r) || !stopped && end.Status != history.Failed && !r.repeated && !r.CleansUp() {
 		return nil, nil
 	}
 	var pending []history.Stray

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// From format level 6 on, the result of an attempt names its writers in a [history.WriterNote]. They stay open until a
+// The result of an attempt names its writers in a [history.WriterNote]. They stay open until a
 // turn gives that result to the code, or drops it. A rewind may give a dropped result to the code after all. Then the
 // retracted items are appended again.
 

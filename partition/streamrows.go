@@ -104,7 +104,7 @@ type streamWriter struct {
 	Stored   int64 // items
 	Final    int64
 	Open     bool
-	Repeated bool // its retracted items were appended again; it needs format level 6
+	Repeated bool // its retracted items were appended again
 }
 
 func (w *streamWriter) fields(c *pack.Codec) {

@@ -352,14 +352,18 @@ func TestResultsAndProgressLeaveSoundRows(t *testing.T) {
 	fails := history.Episode{Decided: []history.Event{{ID: 2, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: "no"}}}}}
 	apply(t, in, in.r, Turn{Began: at(2), Waiting: []*InboxMessage{result}, Episode: fails})
 	for items := range 2 {
-		_, err := RewindAs(WithNotes, in, anAddress, in.r, "", at(3))
+		_, err := Rewind(in, anAddress, in.r, RewindOptions{}, at(3))
 		sound(err, items)
+		for turns := 0; turns < 3 && in.r.Stored > 0; turns++ { // until the guard lets the activity run
+			inbox, err := ReadInbox(in, anAddress)
+			must(t, err)
+			apply(t, in, in.r, Turn{Began: at(4), Messages: inbox})
+		}
 		if progress, err := ReadProgress(in, anAddress, 1); string(progress) != "7" {
 			t.Fatalf("the progress is %q, %v", progress, err)
 		}
-		inbox, err := ReadInbox(in, anAddress)
-		apply(t, in, in.r, Turn{Began: at(4), Messages: inbox, Episode: fails})
-		sound(err, 1)
+		apply(t, in, in.r, Turn{Began: at(4), Episode: fails})
+		sound(nil, 1)
 	}
 	sound(DeleteInstance(in, anAddress, in.r), 0)
 	if progress, err := ReadProgress(in, anAddress, 1); progress != nil || err != nil {

@@ -9,7 +9,7 @@ import (
 
 // An attempt that writes to a stream is an open writer there. The row of its activity lists these streams, so
 // whatever deletes that row also closes the writers. The success of this very attempt takes them over instead; see
-// streamresults.go. Below format level 6, it makes their items final.
+// streamresults.go.
 
 // MaxOpenWriters bounds the open writers of an instance, because one entry may have to close all of them.
 const MaxOpenWriters = 2000

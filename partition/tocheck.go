@@ -14,14 +14,14 @@ import (
 // An instance with steps to check has a row in [TableWaits], also while it moves and after its end. The target of that
 // wait is the day on which a step was named last. So the counts tell the recent ones from the old ones.
 
-// A run with steps to check may be all that tells of a payment in doubt. So from edition 2 on, only a person deletes
-// them: retention passes over the run, and a run that replaces it inherits them. See [Record.KeptForCheck] and
+// A run with steps to check may be all that tells of a payment in doubt. So if its code cleans up, only a person
+// deletes them: retention passes over the run, and a run that replaces it inherits them. See [Record.KeptForCheck] and
 // [DismissChecks].
 
 // checksShownDays is for how many days after that one the overview shows an instance.
 const checksShownDays = 7
 
-// checks are the steps of an instance that concern a person. They need [history.EditionLevel]. Copies of a record share
+// checks are the steps of an instance that concern a person. Copies of a record share
 // them, so they are never changed in place.
 type checks struct {
 	// earlier are from before the instance continued as new, or was restarted or rewound.
@@ -33,8 +33,8 @@ type checks struct {
 	dismissed []history.StepToCheck
 	lastNamed time.Time
 	listedDay string // the target of the row; empty: there is none
-	// kept is set by a turn of edition 2. The edition of the record would not do: the next execution may end before
-	// it has one, or get an older one.
+	// kept is set by a turn of code that cleans up. [Record.CleansUp] would not do: the next execution may end before
+	// its first turn, or run on other code.
 	kept bool
 	// rewound are those that the code has forgotten in a guarded rewind, until it gets their outcomes again.
 	rewound []rewoundCheck
@@ -138,7 +138,7 @@ func (r *Record) noteChecks(s Reader, a Address, t Turn) (err error) {
 		return nil
 	}
 	c := r.checks.value()
-	c.kept = c.kept || t.edition(r) >= 2
+	c.kept = c.kept || r.CleansUpIn(t.Episode.Decided)
 	if t.endsWithoutCode() {
 		c.inForce = slices.Clone(c.inForce)
 		for i := range c.inForce { // only now are they listed

@@ -13,8 +13,7 @@ import (
 type Turn struct {
 	// Began is the orchestrator's clock in the episode.
 	Began time.Time
-	// Ended is the partition's clock after the episode. If it is set, the turn notes [history.Strays] and
-	// the leases of bases, which need format level 6.
+	// Ended is the partition's clock after the episode.
 	Ended time.Time
 	// Messages are those that the episode took, oldest first.
 	Messages []*InboxMessage
@@ -22,7 +21,7 @@ type Turn struct {
 	Waiting []*InboxMessage
 	// Refusals are the replies to the updates that the episode does not record. Only [FindImpasse] reads them.
 	Refusals []*history.UpdateCompleted
-	// Untaken are the accepted events among them, if the turn ends the instance. They need Ended.
+	// Untaken are the accepted events among them, if the turn ends the instance.
 	Untaken []*InboxMessage
 	// Episode is what was decided.
 	Episode history.Episode
@@ -34,7 +33,7 @@ type Turn struct {
 	// LostUntil is set if the turn ends the run. A turn that was not recorded may have given the code an update
 	// that was sent, or has arrived, up to this time.
 	LostUntil time.Time
-	// Payloads is set if large payloads are to be stored once. That needs format level 5.
+	// Payloads lets the turn store large payloads once. With nil, it stores them whole.
 	Payloads *PayloadCache
 	// NotBegun has the activities that never began, among those for which the episode starts a grace.
 	NotBegun map[int32]bool
@@ -42,23 +41,16 @@ type Turn struct {
 	OnlyQueued bool
 	// OnlyVersion is set if the turn gives a pending instance its default version. It has not begun by that.
 	OnlyVersion bool
-	// Caller is the release that the pending activities of the turn note as theirs; 0: none. It needs [history.EffectsLevel].
+	// Caller is the release that the pending activities of the turn note as theirs; 0: none.
 	Caller uint64
-	// KeepExecutions is that of the task hub, if the episode continues as new. It needs format level 6.
+	// KeepExecutions is that of the task hub, if the episode continues as new.
 	KeepExecutions int
-	// KeepFormerChildren is set from [history.EditionLevel] on, if the episode continues as new.
-	KeepFormerChildren bool
-	// NotesQuiet is set from that level on, if the code of the episode lacks recorded steps.
+	// NotesQuiet is set if the code of the episode lacks recorded steps.
 	NotesQuiet bool
 
 	choices     *history.Guard     // set if an operator has decided since the last turn
 	items       []history.ItemSpan // see [history.Note].Published
 	keepsEvents bool               // that of the [history.Batch] of an entity
-}
-
-// edition returns that of the run, also in its first turn.
-func (t Turn) edition(r *Record) int {
-	return cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided))
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -109,7 +101,7 @@ type Effects struct {
 	heldBytes  int                         // see [littleHeldBytes]
 	onlyQueued bool                        // that of the turn
 	resumed    bool                        // the decisions are from before a rewind or a fork
-	retries    []history.CodeRetry         // all that a Go worker of release 0.4 tells of a child's earlier tries
+	retries    []history.CodeRetry         // they tell which children are further tries
 	kept       *keptSearch                 // nil until the turn needs it
 
 	otherReplies []history.PlannedStep // the first that differ from those before a rewind
@@ -204,7 +196,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 	}
-	r.Edition = t.edition(r)
+	r.Edition = r.editionWith(t.Episode.Decided)
 	r.Episodes++
 	r.Events += int64(len(events))
 	if !t.ByServer {
@@ -242,7 +234,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if (t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil) && !t.Ended.IsZero() {
+	if t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil {
 		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items}.Extra()
 	}
 	for _, m := range t.Messages {
@@ -299,9 +291,6 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 	case *history.TaskScheduled:
 		return scheduleActivity(s, a, r, e.ID, body, t, fx)
 	case *history.TaskCanceled:
-		if err := keepItemsForRewind(s, a, r, body.TaskID, t); err != nil {
-			return err
-		}
 		if r.HistoryOf != "" { // the result may be a kept one, whose row and key are gone
 			if err := keepCanceledReply(s, a, r, body.TaskID, t, fx); err != nil {
 				return err
@@ -309,7 +298,7 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		}
 		return cancelActivity(s, a, r, body, t.Waiting, fx)
 	case *history.TaskCancelRequested:
-		return askActivityToEnd(s, a, body, cmp.Or(t.Ended, t.Began), fx)
+		return askActivityToEnd(s, a, body, t.Ended, fx)
 	case *history.TimerCreated:
 		startTimer(s, a, r, e.ID, body, t, fx)
 	case *history.TimerCanceled:
@@ -327,7 +316,7 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		}
 		return cancelChild(s, a, r, body.TaskID, t.Waiting, fx)
 	case *history.EventSent:
-		return sendEvent(s, a, r, e, t.keepsEvents || t.edition(r) >= 2, fx)
+		return sendEvent(s, a, r, e, t.keepsEvents || r.tracksMessagesIn(t), fx)
 	case *history.UpdateCompleted:
 		return recordDecidedReply(s, a, r, e, fx)
 	case *history.EntityOperationSignaled:
@@ -387,7 +376,7 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	r.Awaits, r.Updates, r.Retries, r.bases = nil, nil, nil, nil
-	if r.Overrun = nil; r.Edition < 2 || r.Status != history.Completed { // otherwise nothing would show that it came too late
+	if r.Overrun = nil; !r.CleansUp() || r.Status != history.Completed { // otherwise nothing would show that it came too late
 		r.CancelRequested, r.CancelReason = time.Time{}, ""
 	}
 	r.Suspended, r.SuspendReason = time.Time{}, ""

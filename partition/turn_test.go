@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -38,6 +40,7 @@ func apply(t *testing.T, s Store, r *Record, turn Turn) Effects {
 	if err := Validate(r, turn.Episode); err != nil {
 		t.Fatal(err)
 	}
+	turn.Ended = cmp.Or(turn.Ended, turn.Began)
 	fx, err := ApplyTurn(s, anAddress, r, turn)
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +67,10 @@ func TestEndLeavesNothing(t *testing.T) {
 	for k := range s.rows {
 		switch table := Table(k[rows.TableHeader-1]); table {
 		case TableInstances, TableHistory, TableCustomStatus:
+		case TableKept:
+			if got := Describe([]byte(k), s.rows[k]); !strings.HasSuffix(got, "TaskCompleted of=#3") {
+				t.Errorf("kept besides the result that a rewind needs: %s", got)
+			}
 		default:
 			t.Errorf("left over: %s", Describe([]byte(k), s.rows[k]))
 		}

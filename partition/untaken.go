@@ -24,11 +24,11 @@ func (r *Record) AddUntaken(u history.Untaken) {
 	}
 }
 
-// InheritUntaken lets a new run show what the one that it replaces has not taken, if that may be of edition 2, and what that
-// has inherited.
+// InheritUntaken lets a new run show what the one that it replaces has not taken, if its code may track
+// messages, and what that has inherited.
 func (r *Record) InheritUntaken(old *Record) {
 	all, more := old.inherited, old.moreInherited
-	if (old.Edition >= 2 || old.EditionUnknown) && len(old.Untaken) > 0 {
+	if (old.TracksMessages() || old.EditionUnknown) && len(old.Untaken) > 0 {
 		all, more = slices.Concat(all, old.Untaken), more+old.Buffered-int64(len(old.Untaken))+old.DroppedEvents
 	}
 	cut := max(len(all)-history.MaxUntaken, 0)
@@ -55,14 +55,12 @@ func (t Turn) endsWithoutCode() bool {
 // noteUntaken notes what the code has left in a turn.
 func (r *Record) noteUntaken(t Turn) {
 	ep := &t.Episode
-	if !t.Ended.IsZero() {
-		if t.endsWithoutCode() {
-			return
-		}
-		r.Unread, r.OldestUnread, r.unlistedUpdates = ep.Unread, ep.OldestUnread, 0
-		if ep.Left != nil && ep.Left.Count-ep.Unread >= history.MaxUntaken {
-			r.unlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
-		}
+	if t.endsWithoutCode() {
+		return
+	}
+	r.Unread, r.OldestUnread, r.unlistedUpdates = ep.Unread, ep.OldestUnread, 0
+	if ep.Left != nil && ep.Left.Count-ep.Unread >= history.MaxUntaken {
+		r.unlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
 	r.Backlog = ep.Backlog
@@ -113,10 +111,6 @@ func (r *Record) recallUntaken(rows [][]history.Event) error {
 // keepUntaken keeps the events that an instance has not taken at its end, for its status and for a rewind. It leaves
 // out the updates, whose callers get an error.
 func keepUntaken(s Store, a Address, r *Record, t Turn) error {
-	if t.Ended.IsZero() {
-		r.Untaken = nil
-		return nil
-	}
 	r.Buffered, r.unlistedUpdates = r.Buffered-int64(r.unlistedUpdates), 0
 	if i := slices.IndexFunc(r.Untaken, func(u history.Untaken) bool { return u.Update }); i >= 0 { // events come first
 		r.Untaken, r.Buffered = r.Untaken[:i], int64(i)
@@ -153,8 +147,7 @@ func (r *Record) reserveUntaken(bytes int) bool {
 	return r.BufferedBytes <= maxUntakenBytes
 }
 
-// KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end. It needs
-// [history.EffectsLevel].
+// KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end.
 func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
 	u, _ := history.UntakenOf(e)
 	r.AddUntaken(u)

@@ -49,7 +49,7 @@ func TestEndWithoutCodeRefusesUntakenUpdates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, _ := planRewind(s, anAddress, r, RewindOptions{Form: WithUpdates}) // a refusal comes with a result
+	w, _ := planRewind(s, anAddress, r, RewindOptions{}) // a refusal comes with a result
 	if w == nil || len(fx.Refused) != 1 {
 		t.Fatalf("%d are refused, and the plan is %v", len(fx.Refused), w)
 	}

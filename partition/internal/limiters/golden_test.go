@@ -23,7 +23,7 @@ func limiterRows() memrows.Store {
 	l.Declare(rates, at(1), at(2))
 	Write(s, plain, l)
 	lowered := l
-	lowered.DeclareInOrder(history.Rates{Calls: history.Quota{Amount: 1, Window: time.Second}}, at(2), at(3))
+	lowered.Declare(history.Rates{Calls: history.Quota{Amount: 1, Window: time.Second}}, at(2), at(3))
 	Write(s, Address(7, "default", "lowered"), lowered)
 
 	set := history.RateSettings{Calls: &history.Quota{Amount: 300, Window: time.Hour}, Units: &history.Quota{}, Burst: new(int64(2))}

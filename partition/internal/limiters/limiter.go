@@ -20,9 +20,9 @@ type Limiter struct {
 
 	hold   *history.Hold
 	opened int64 // how often the holds of all keys were ended
-	// replaced has hashes of the rates that newer ones have replaced, the latest first. It needs [history.EffectsLevel].
+	// replaced has hashes of the rates that newer ones have replaced, the latest first.
 	replaced [4]int64
-	// redeclared is when code has last changed the rates. It needs that level, too.
+	// redeclared is when code has last changed the rates.
 	redeclared time.Time
 }
 
@@ -38,8 +38,8 @@ type Key struct {
 	callsSpan, unitsSpan span
 }
 
-// Declare takes the rates of an activity, unless a later one has declared its own. It reports whether the row has changed.
-func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
+// takeRates takes the rates of an activity, unless a later one has declared its own. It reports whether the row has changed.
+func (l *Limiter) takeRates(r history.Rates, scheduled, now time.Time) bool {
 	if scheduled = rows.NormalTime(scheduled); !scheduled.After(l.DeclaredAt) {
 		return false
 	}
@@ -53,12 +53,12 @@ func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
 // rollbackAfter is how long no code must have used the present rates until a call with earlier ones is a rollback.
 const rollbackAfter = time.Minute
 
-// DeclareInOrder is [Limiter.Declare], except that an old release cannot raise the rates of a newer one that is in use.
-// It needs [history.EffectsLevel].
-func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool {
+// Declare takes the rates of an activity, and reports whether the row has changed. A later activity wins, but an old
+// release cannot raise the rates of a newer one that is in use.
+func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
 	since := rows.NormalTime(scheduled).Sub(l.DeclaredAt)
 	if since <= 0 || r == l.Declared || l.DeclaredAt.IsZero() {
-		return l.Declare(r, scheduled, now)
+		return l.takeRates(r, scheduled, now)
 	}
 	earlier := slices.Contains(l.replaced[:], hashOfRates(r))
 	if earlier && since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst) {
@@ -71,7 +71,7 @@ func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool
 		copy(l.replaced[1:], l.replaced[:])
 		l.replaced[0] = last
 	}
-	return l.Declare(r, scheduled, now)
+	return l.takeRates(r, scheduled, now)
 }
 
 // hashOfRates is stored, so it must never change. It is not 0.

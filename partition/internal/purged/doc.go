@@ -1,7 +1,7 @@
 // Package purged notes, for each purged instance, when the newest request was first sent whose answer the purge has
 // deleted. The leader refuses requests to that instance that are as old, and no others.
 //
-// The rows are stored from format level 7 on. Their keys have two forms, and each value is a time:
+// The keys of the rows have two forms, and each value is a time:
 //
 //	minute, slot, hash  an instance. The row is deleted with the answers of that minute
 //	0xffffffff, slot    the latest time in the rows of the slot's instances

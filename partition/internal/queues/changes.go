@@ -38,9 +38,9 @@ func ValidateChange(c history.QueueChange) error {
 	return nil
 }
 
-// Change records a valid change at a format level, and grants the first of the places that it frees. Only a change
+// Change records a valid change, and grants the first of the places that it frees. Only a change
 // that sets a limit creates a queue, so that the pause of a misspelled name is noticed.
-func Change(level int, s rows.Store, a Address, c history.QueueChange, now time.Time) (Effects, error) {
+func Change(s rows.Store, a Address, c history.QueueChange, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		switch creates := c.Declared != nil || cmp.Or(c.PerKey, c.InAll, c.MaxWaiting) != nil; {
 		case !o.stored && !creates:
@@ -59,7 +59,7 @@ func Change(level int, s rows.Store, a Address, c history.QueueChange, now time.
 			o.writeKey(k)
 		default:
 			was := o.limits()
-			if c.Declared != nil && level >= history.EffectsLevel {
+			if c.Declared != nil {
 				o.declaredAt = now.UnixNano()
 			}
 			o.declared = cmp.Or(c.Declared, o.declared)

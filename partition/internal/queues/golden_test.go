@@ -17,6 +17,13 @@ func TestGoldenQueues(t *testing.T) {
 	q := busyQueue(t)
 	q.change(history.QueueChange{Key: new("b"), MaxWaiting: new(1)})
 	q.send("b-1", history.QueueMessage{Op: history.QueueAsk, Entry: entryOf("b-1"), MayRefuse: true})
+	var row queueRow // as before release 0.5
+	key := q.addr.keys().queueKey()
+	if found, err := readQueueRecord(q.store, key, &row); !found || err != nil || row.declaredAt == 0 {
+		t.Fatalf("the row of the queue is %+v, %v", row, err)
+	}
+	row.declaredAt = 0
+	q.store.Set(key, encodeQueueRecord(&row))
 	compareRows(t, "testdata/queues.golden.txt", q.store.Store)
 }
 

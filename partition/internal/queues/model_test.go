@@ -210,7 +210,7 @@ func (m *queueModel) changeSettings() {
 	default:
 		c.Paused, next.Paused = new(*n == 0), *n == 0
 	}
-	effects, err := Change(0, m.store, m.addr, c, at(1))
+	effects, err := Change(m.store, m.addr, c, at(1))
 	if errors.Is(err, ErrUnknown) && m.declared == nil && len(m.runs) == 0 {
 		return
 	}

@@ -57,7 +57,7 @@ func (q *testQueue) release(id string) []rows.OutboxMessage {
 }
 
 func (q *testQueue) change(c history.QueueChange) []rows.OutboxMessage {
-	return q.result(Change(0, q.store, q.addr, c, at(1)))
+	return q.result(Change(q.store, q.addr, c, at(1)))
 }
 
 func (q *testQueue) finish() (sent []rows.OutboxMessage) {
@@ -143,14 +143,14 @@ func TestQueueStepsCostTheSameWithManyWaiters(t *testing.T) {
 
 func TestQueueIsDeletedOnlyWithoutRuns(t *testing.T) {
 	q := newTestQueue(t)
-	if _, err := Change(0, q.store, q.addr, history.QueueChange{Paused: new(true)}, at(1)); !errors.Is(err, ErrUnknown) {
+	if _, err := Change(q.store, q.addr, history.QueueChange{Paused: new(true)}, at(1)); !errors.Is(err, ErrUnknown) {
 		t.Errorf("the pause of an unknown queue: %v", err)
 	}
 	q.change(history.QueueChange{Key: new("b"), PerKey: new(2)})
 	if sent := q.ask("a-1"); len(sent) > 0 {
 		t.Errorf("an undeclared queue has sent %v", sent)
 	}
-	if _, err := Change(0, q.store, q.addr, history.QueueChange{Delete: true}, at(1)); !errors.Is(err, ErrInUse) {
+	if _, err := Change(q.store, q.addr, history.QueueChange{Delete: true}, at(1)); !errors.Is(err, ErrInUse) {
 		t.Errorf("the deletion of a queue with a run: %v", err)
 	}
 	if n, err := DeleteIdle(q.store, 7, "default"); n != 0 || err != nil {

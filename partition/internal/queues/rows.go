@@ -192,9 +192,7 @@ type queueRow struct {
 	// refused and evictions count runs since the row exists.
 	refused, evictions int64
 
-	// The other fields need [history.EffectsLevel].
-
-	lastAge    history.QueueAge // the newest that was given; 0: the queue does not know of that level
+	lastAge    history.QueueAge // the newest that was given; 0: only releases before 0.5 have written the row
 	declaredAt int64            // like [history.QueueMessage].Prepared
 	aside      int64            // runs that are away or undecided
 	booked     int64

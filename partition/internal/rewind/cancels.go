@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// From edition 2 on, the code waits for the outcome of a step that it cancels. A success is kept like any other. A
+// Code that cleans up waits for the outcome of a step that it cancels. A success is kept like any other. A
 // failure follows from the request: it stays if the request does, and otherwise the step runs again.
 
 // askedInVain reports whether the rewind takes back the request after which a step has failed.

@@ -7,9 +7,8 @@ import (
 )
 
 // KeptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come
-// those that it loses now, then those of earlier rewinds that the code has not started again. starts are the
-// decisions of the first ones, which have no fingerprints yet.
-func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild, starts []*Decision) {
+// those that it loses now, then those of earlier rewinds that the code has not started again.
+func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild) {
 	var earlier []history.KeptChild
 	var self history.ExecutionID // generated IDs come from it, or from the execution of their decision
 	unused := make(map[history.InstanceID]bool)
@@ -33,7 +32,7 @@ func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild, starts []*Deci
 				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
-					lost, starts = append(lost, history.KeptChild{Instance: b.Instance}), append(starts, p.Decisions[e.ID])
+					lost = append(lost, history.KeptChild{Instance: b.Instance})
 				}
 				delete(unused, b.Instance)
 			}
@@ -44,7 +43,7 @@ func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild, starts []*Deci
 			lost = append(lost, c)
 		}
 	}
-	return lost, starts
+	return lost
 }
 
 // ChildrenThatRan returns the IDs of the children, except those that never began. The type of a failure does not tell

@@ -19,7 +19,7 @@ func TestChildrenOfAWorkerKeepTheirIDs(t *testing.T) {
 	} {
 		p := NewPast("x", nil)
 		err := p.AddEpisode([]history.Event{{ID: 5, Extra: c.extra, Body: &history.SubOrchestrationInstanceCreated{Name: "refund", Instance: "x:0003"}}})
-		if lost, _ := p.KeptChildren(0); err != nil || len(lost) != c.kept {
+		if lost := p.KeptChildren(0); err != nil || len(lost) != c.kept {
 			t.Errorf("%s: %v, %v; want %d", name, lost, err, c.kept)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// Claims is the rule of a guarded rewind: a run must claim its old effects before it causes new ones. The code claims a
+// Claims is the rule of a rewind: a run must claim its old effects before it causes new ones. The code claims a
 // step by asking for it again with the same input.
 //
 //   - A new step waits until all steps are claimed.
@@ -78,9 +78,6 @@ func (w *Plan) identity() uint64 { return xxhash.Sum64String(string(w.Past.Execu
 
 // Claims returns what the run must claim; nil if the rule would never hold anything back.
 func (w *Plan) Claims() *Claims {
-	if w.Guard == nil {
-		return nil
-	}
 	c := newClaims(w.identity())
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
 	for _, s := range w.steps {

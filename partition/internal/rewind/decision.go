@@ -21,7 +21,7 @@ type Decision struct {
 	// one in which it asked a child or an activity to end. -1: it did not.
 	CanceledRow int64
 	askedRow    int64
-	awaited     bool   // it was asked to end in edition 2; see cancels.go
+	awaited     bool   // the code waits for its outcome after it has asked it to end; see cancels.go
 	notBegun    bool   // it was canceled before it began
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
@@ -33,8 +33,7 @@ type Decision struct {
 	undoCall  int32               // tells the calls of functions with one name apart, which share an [Undo]
 	Void      bool                // nothing is kept of it; see voidUndone
 	Settled   bool                // the code gets its failure again; see keepSettled
-	clockRead int64               // see [history.Note]
-	timerName string              // likewise
+	timerName string              // see [history.Note]
 	refuses   bool                // likewise
 
 	// retries is the first try of a further one. retriedBy is the newest further try of a first one.

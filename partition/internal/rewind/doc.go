@@ -2,5 +2,5 @@
 // run again, or need a decision. It reads no store; package partition carries the plan out.
 //
 // [Past] is the history. [NewPlan] chooses the point, and [Plan.Settle] decides on each step. [Plan.Table]
-// shows the result. [Claims] is the rule that a run must keep after a guarded rewind.
+// shows the result. [Claims] is the rule that a run must keep after a rewind.
 package rewind

@@ -51,7 +51,7 @@ func (w *Plan) settleLocals() {
 	if len(w.Past.locals) == 0 {
 		return
 	}
-	wentOn, inVain := false, !w.Past.hasEdition && (w.Past.failedAtOnce() || w.Past.undidInVain())
+	wentOn := false
 	failures, _ := w.Past.failures()
 	overcome := w.Past.overcome(failures)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
@@ -60,7 +60,7 @@ func (w *Plan) settleLocals() {
 			if w.readsText() {
 				named = w.Past.isNamed(c) && (!overcome[d] || named)
 			}
-			before := wentOn && !inVain && !named
+			before := wentOn && !named
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}

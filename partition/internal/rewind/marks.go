@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// Mark is what the rule of a guarded rewind needs to know of one step; see [Claims].
+// Mark is what the rule of a rewind needs to know of one step; see [Claims].
 type Mark struct {
 	Step *history.PlannedStep
 	// InForce says that the step may have acted, and that the code must ask for it again.
@@ -96,15 +96,10 @@ func (m *Mark) KeepsFailure(g *history.Guard) bool {
 	return m != nil && m.Again && m.Step.Before != history.WasUndone && m.Has(history.KeepFailure, g)
 }
 
-// MarkOf returns the mark of the step to which a decision belongs; nil if the rewind is not guarded.
-func (w *Plan) MarkOf(d *Decision) *Mark {
-	if w.Guard == nil {
-		return nil
-	}
-	return w.marks[d.firstTry()]
-}
+// MarkOf returns the mark of the step to which a decision belongs.
+func (w *Plan) MarkOf(d *Decision) *Mark { return w.marks[d.firstTry()] }
 
-// Unsettled returns the mark of a step that may have acted, and whose outcome the code forgets in a guarded rewind; or
+// Unsettled returns the mark of a step that may have acted, and whose outcome the code forgets in the rewind; or
 // nil. awaited is the try for which the code waits at the cut; nil: it must ask for the step again.
 func (w *Plan) Unsettled(d *Decision) (m *Mark, awaited *Decision) {
 	i := slices.IndexFunc(w.steps, func(s step) bool { return s.first() == d.firstTry() })
@@ -138,7 +133,7 @@ func (w *Plan) markSteps() {
 		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
 			m.Step.Before, m.Step.Failure = history.WasUndone, ""
 		}
-		if undo := s[0].Undo; undo != nil && w.forgets(p, undo, w.Options) {
+		if undo := s[0].Undo; undo != nil && w.forgets(p, undo) {
 			m.Step.Reason = history.ReasonUndoForgotten
 		} else if undo != nil && p.RowOf(undo.Since) >= w.Cut && s.mayHaveActed() {
 			keptUndo = min(keptUndo, s.number())
@@ -287,7 +282,7 @@ type Rerun struct {
 	Activity *Decision
 }
 
-// Reruns returns those of a guarded rewind, in their order.
+// Reruns returns those of the rewind, in their order.
 func (w *Plan) Reruns() (all []Rerun) {
 	inForce := make(map[string]bool)
 	for _, m := range slices.AppendSeq(slices.Clone(w.earlier), maps.Values(w.marks)) {

@@ -103,9 +103,6 @@ func (w *Plan) unrepeatableSteps() (names stepnames.List) {
 }
 
 func (w *Plan) isUnrepeatable(d *Decision) bool {
-	if !w.Past.Guarded && !w.OnWorker && w.Guard == nil { // only Go programs may rely on the repetition, as in release 0.4
-		return false
-	}
 	return d.isAtMostOnce() && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
 		!w.Held[d.ID] && !w.keepsFailure(d)
 }

@@ -4,11 +4,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Past is the history of an instance that is to be rewound.
@@ -19,11 +17,11 @@ type Past struct {
 	Execution history.ExecutionID // the last one
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
 	gaveUp    int64               // see [history.Note]
-	// LacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
+	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
 	HasUntaken  bool // events were in the inbox at the end, or came later
-	hasEdition  bool // of 2 or later
-	Guarded     bool // a decision has [history.Note].Guarded; for a fork, any event
+	// awaitsCanceled is set if the code waits for the outcome of a step that it cancels. Old rules and plain SDKs do not.
+	awaitsCanceled bool
 
 	notes    history.Notes       // those that the rows lack
 	deadline time.Time           // of the run
@@ -111,7 +109,7 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 			d.retries, first.firstTry().retriedBy = first.firstTry(), d
 		}
 	case *history.PatchApplied:
-		p.hasEdition = p.hasEdition || strings.HasPrefix(b.Patch, patches.Edition)
+		p.awaitsCanceled = p.awaitsCanceled || history.EditionOf(b) > 0
 	case *history.TaskCancelRequested:
 		if d := p.Decisions[b.TaskID]; d != nil && !d.awaited {
 			d.askedRow, d.awaited = row, true
@@ -127,7 +125,7 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	case *history.SubOrchestrationInstanceCanceled:
 		if b.Request {
 			if d := p.Decisions[b.TaskID]; d != nil {
-				d.askedRow, d.awaited = row, p.hasEdition
+				d.askedRow, d.awaited = row, p.awaitsCanceled
 			}
 			return
 		}
@@ -145,8 +143,7 @@ func (p *Past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := p.NoteOf(e)
-	d.clockRead, d.timerName, p.Guarded = note.ClockRead, note.Timer, p.Guarded || note.Guarded
-	d.refuses, p.gaveUp = note.Refuses, max(p.gaveUp, note.GaveUp)
+	d.timerName, d.refuses, p.gaveUp = note.Timer, note.Refuses, max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}

@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -11,29 +10,29 @@ import (
 // Options are what a plan needs besides the history.
 type Options struct {
 	Choice history.Undone
-	Guard  *history.Guard // nil: the rewind is not guarded
+	Guard  *history.Guard // not nil
 	// KeepsCancellation is set if only the permission to repeat steps lets the run forget that it was canceled.
 	KeepsCancellation bool
 	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
 	OnWorker bool
-	// WasGuarded is set if the run has had a guarded rewind before.
+	// WasGuarded is set if the run has had a rewind with a guard before. Releases up to 0.6 could make one without.
 	WasGuarded bool
-	// Held are the decisions that an earlier guarded rewind still held back when the server ended the run.
+	// Held are the decisions that an earlier rewind still held back when the server ended the run.
 	Held map[int32]bool
 	// LostMessages is set if that end has dropped messages which the code was to get again.
 	LostMessages bool
 }
 
 // readsText reports whether the text of the final error selects failures. SDKs record nothing else of them.
-func (o Options) readsText() bool { return o.Guard == nil || o.OnWorker }
+func (o Options) readsText() bool { return o.OnWorker }
 
 // Plan says how far an instance goes back, and what becomes of its decisions.
 type Plan struct {
 	Past *Past
 	Options
 	Way
-	// These name the steps that might act twice; see partition.RewindForecast.
-	AfterClock, Handled, Unrepeatable stepnames.List
+	// Unrepeatable names the steps with AtMostOnce that might act twice.
+	Unrepeatable stepnames.List
 	// Replies are those that the run must claim, in their order.
 	Replies []Reply
 
@@ -55,16 +54,14 @@ func NewPlan(p *Past, o Options) (w *Plan, err error) {
 			w.waits[d.Row] = true
 		}
 	}
-	if o.Guard != nil {
-		w.findBackOffs()
-		w.markReplies()
-	}
+	w.findBackOffs()
+	w.markReplies()
 	return w, NotRewindable(err)
 }
 
 // Earlier is what earlier rewinds have kept.
 type Earlier struct {
-	// Left are the steps for which the code has not asked again. Marks are theirs, if this rewind is guarded.
+	// Left are the steps for which the code has not asked again. Marks are theirs.
 	Left  []history.KeptDecision
 	Marks []*Mark
 	Tries map[int32]SharedTries // by the first try
@@ -73,32 +70,17 @@ type Earlier struct {
 // Settle decides on each step. It returns the objections that the permission to repeat steps would overrule.
 func (w *Plan) Settle(e Earlier) error {
 	var r refusal
-	guess := func(why func() string) {
-		if w.Guard == nil {
-			r.add(history.ObjectionUnguarded, why())
-		}
-	}
 	if w.WaitsAgain != nil {
 		w.WaitsAgain.Outcome = nil
 	}
 	r.add(history.ObjectionCanceled, w.whyCanceled())
 	// The first objections need each try with its own outcome.
 	r.add(history.ObjectionInterrupted, w.whyInterrupted())
-	guess(w.whyDated)
-	guess(w.whyChained)
 	r.add(history.ObjectionUnanswered, w.whyUnanswered())
-	guess(func() string {
-		w.AfterClock = w.stepsAfterClock(e.Left)
-		return w.whyLaterTime()
-	})
 	w.joinTries(e.Tries)
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
-	guess(func() string {
-		w.Handled = w.handledFailures(e.Left)
-		return cmp.Or(w.whyHandled(), w.whyReordered(e.Left))
-	})
 	w.Unrepeatable, w.earlier = w.unrepeatableSteps(), e.Marks
 	r.add(history.ObjectionAtMostOnce, w.whyUnrepeatable())
 	if w.markSteps(); r.codes == nil {

@@ -30,7 +30,7 @@ type Way struct {
 func (p *Past) WayBack(o Options) (Way, error) {
 	w, choice := p.wayToFailure(o), o.Choice
 	var fromErr error
-	if o.Guard != nil && o.Guard.From != "" {
+	if o.Guard.From != "" {
 		if chosen, err := p.chosenWay(o.Guard.From); len(o.Held) > 0 {
 			fromErr = Refuse(history.ObjectionFrom, "it was ended while it held work back, so it can only go on from there")
 		} else if fromErr = err; err == nil {
@@ -40,7 +40,7 @@ func (p *Past) WayBack(o Options) (Way, error) {
 	w.failedIn = w.Cut
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	for _, u := range newest {
-		if !w.forgets(p, u, o) || !u.MayHaveActed() {
+		if !w.forgets(p, u) || !u.MayHaveActed() {
 			continue
 		}
 		if w.Undone = append(w.Undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
@@ -60,14 +60,8 @@ func (p *Past) WayBack(o Options) (Way, error) {
 }
 
 // forgets reports whether the code forgets an undo, and so takes its step for one in force. An undo from before the failure
-// is a part of the run's work. With a guard, the code must claim it like any other step. Without one, nothing would
-// notice if it did not.
-func (w *Way) forgets(p *Past, u *Undo, o Options) bool {
-	if o.Guard != nil {
-		return p.RowOf(u.Since) >= w.failedIn
-	}
-	return p.RowOf(u.Since) >= w.Cut
-}
+// is a part of the run's work, and the code must claim it like any other step.
+func (w *Way) forgets(p *Past, u *Undo) bool { return p.RowOf(u.Since) >= w.failedIn }
 
 // wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it
 // takes the last episode again.
@@ -93,10 +87,7 @@ func (p *Past) wayToFailure(o Options) Way {
 	}
 	failures, canceled := p.failures()
 	settled := p.settled(w.Cut)
-	if p.failedAtOnce() && !p.hasEdition {
-		settled = 0
-	}
-	named, rest, matters := p.wrapped(failures), "", false
+	named, rest := p.wrapped(failures), ""
 	if o.readsText() {
 		named, rest = p.printed(failures)
 	}
@@ -109,13 +100,9 @@ func (p *Past) wayToFailure(o Options) Way {
 		}
 	}
 	for _, d := range slices.Backward(failures) {
-		if named[d] || d.EndedIn() >= settled && (o.Guard == nil || !d.lastTry().HasResult()) {
+		if named[d] || d.EndedIn() >= settled && !d.lastTry().HasResult() {
 			goTo(p.failedIn(d), history.PointFailedStep, d)
-			matters = true
 		}
-	}
-	if !matters && len(failures) > 0 && p.undidInVain() && !p.hasEdition {
-		goTo(p.failedIn(failures[0]), history.PointFailedStep, failures[0])
 	}
 	goTo(p.codecFailedIn(settled, rest, o), history.PointFailedStep, nil)
 	goTo(canceled, history.PointEnded, nil)
@@ -159,11 +146,10 @@ func (p *Past) failures() (all []*Decision, canceled int64) {
 	return all, canceled
 }
 
-// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. From edition 2 on,
-// a child that has ended as canceled counts, too. The server's cancellation at a limit does not: a rewind is meant to
-// take that back.
+// canceledIn returns the episode in which somebody has canceled a run that has then failed, or -1. A child that has ended
+// as canceled counts, too. The server's cancellation at a limit does not: a rewind is meant to take that back.
 func (p *Past) canceledIn() int64 {
-	if p.End.Status != history.Failed && (p.End.Status != history.Canceled || !p.hasEdition) {
+	if p.End.Status != history.Failed && p.End.Status != history.Canceled {
 		return -1
 	}
 	return int64(slices.IndexFunc(p.Rows, func(events []history.Event) bool { return slices.ContainsFunc(events, isWantedCancellation) }))
@@ -184,7 +170,7 @@ func (p *Past) settled(last int64) int64 {
 	begin := make([]int, rows+2) // how many more run when the code decides in an episode than in the one before
 	for _, d := range p.Decisions {
 		from, end := d.Row+1, rows
-		if b, ok := d.Body.(*history.TimerCreated); ok && b.Step != nil && p.hasEdition {
+		if b, ok := d.Body.(*history.TimerCreated); ok && b.Step != nil && p.awaitsCanceled {
 			from = d.Row // the code gets the failure only after this grace
 		} else if !d.IsWork() {
 			continue

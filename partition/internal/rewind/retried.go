@@ -27,15 +27,8 @@ func (w *Plan) skipRetried() {
 		}
 		chains = append(chains, chain)
 	}
-	if len(chains) == 0 {
-		return
-	}
-	text := w.Past.unexplained(chains)
 	for _, chain := range chains {
-		named := func(d *Decision) bool {
-			return w.wrapped[d] && (w.Guard != nil || strings.Contains(text, d.failureText()))
-		}
-		if !slices.ContainsFunc(chain[1:], named) { // otherwise it was a loop, and the failure still matters
+		if !slices.ContainsFunc(chain[1:], func(d *Decision) bool { return w.wrapped[d] }) { // otherwise it was a loop, and the failure still matters
 			w.moveResult(chain[0], chain[1:])
 		}
 	}

@@ -4,20 +4,13 @@ import "github.com/reprise-run/reprise/history"
 
 // RefuseSection refuses a rewind that would finish a critical section under another lock than it began with.
 func (w *Plan) RefuseSection() error {
-	advice := "do the remaining work by hand"
-	if w.Guard == nil { // as in release 0.5
-		advice = "restart it instead"
-	}
-	return NotRewindable(Refuse(history.ObjectionLock, "it failed in a critical section, and others may have changed the entities since; %s", advice))
+	return NotRewindable(Refuse(history.ObjectionLock, "it failed in a critical section, and others may have changed the entities since; do the remaining work by hand"))
 }
 
-// CheckSections refuses a guarded rewind if a critical section behind the cut would get old answers from its entities,
+// CheckSections refuses a rewind if a critical section behind the cut would get old answers from its entities,
 // and also call one anew, or run a step again. Others may have changed the entities in between. The plan must have
 // been settled.
 func (w *Plan) CheckSections() error {
-	if w.Guard == nil {
-		return nil
-	}
 	var stale *Decision // the present section, if it has got an old answer
 	fresh := false      // it has got a new one
 	for _, d := range w.Past.InDecidedOrder() {

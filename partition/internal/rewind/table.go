@@ -9,7 +9,7 @@ import (
 
 // Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
 func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
-	t := &history.Plan{Guarded: w.Guard != nil, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	t := &history.Plan{Guarded: true, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
 	_, askedToEnd := w.Past.failures() // a fork goes back no further than to where it began
 	t.Uncancels = w.Uncancels || w.point == history.PointEnded && askedToEnd >= w.Cut
 	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
@@ -44,7 +44,7 @@ func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
 			line = waits.Held(m, claims != nil && claims.IsOvertaken(m, never, false, w.Guard))
 		case d == w.WaitsAgain:
 			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
-		case w.Guard != nil && m.MustBeClaimed(w.Guard) && !forgotten[d.ID]:
+		case m.MustBeClaimed(w.Guard) && !forgotten[d.ID]:
 			line = m.Unclaimed()
 		default:
 			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m, forgotten[d.ID])
@@ -118,12 +118,12 @@ type Lines struct {
 	earlier *int32  // of one from an earlier rewind
 }
 
-// NewLines takes the marks of the steps for which the code has not asked yet. g is nil for an unguarded rewind.
+// NewLines takes the marks of the steps for which the code has not asked yet.
 func NewLines(marks []*Mark, g *history.Guard) *Lines {
 	l := &Lines{guard: g}
 	for _, m := range marks {
 		switch {
-		case g == nil || !m.MustBeClaimed(g):
+		case !m.MustBeClaimed(g):
 		case m.rewind == 0:
 			l.earlier = &m.Step.Number
 		case m.isReply():
@@ -153,7 +153,7 @@ func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 		line.Fate, line.Reason = history.FateKeep, history.ReasonStaysFailed
 		return line
 	}
-	if l.guard == nil || m.Again && m.Has(history.RunAgain, l.guard) {
+	if m.Again && m.Has(history.RunAgain, l.guard) {
 		return line
 	}
 	i, _ := slices.BinarySearch(l.numbers, m.after)

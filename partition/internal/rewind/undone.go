@@ -58,22 +58,6 @@ func (p *Past) undoesFrom() int64 {
 	return last
 }
 
-// undidInVain is like [Past.failedAtOnce] for a saga, whose steps run in any case: it has undone them again since the
-// last rewind, and ended with the same error.
-func (p *Past) undidInVain() bool {
-	if len(p.Undos) == 0 {
-		return false
-	}
-	for row, events := range slices.Backward(p.Rows) {
-		for _, e := range slices.Backward(events) {
-			if b, ok := e.Body.(*history.ExecutionRewound); ok {
-				return b.Failure != "" && b.Failure == p.FailureText() && p.RowOf(p.Undos[len(p.Undos)-1].Since) >= int64(row)
-			}
-		}
-	}
-	return false
-}
-
 const keepOrRestart = "restart the orchestration, or restore the effects by hand and use --undone keep"
 
 // RefuseUndone says why a choice is not enough for undone steps.
@@ -84,7 +68,7 @@ func RefuseUndone(all []*Undo, choice history.Undone) error {
 	for _, u := range all {
 		switch {
 		case len(u.Tries) == 0:
-			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with a function that does not say what must run again; %s", u.Step, keepOrRestart)
 		case u.OwnKeys:
 			return Refuse(history.ObjectionKeepOnly, "a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
 				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
@@ -130,9 +114,8 @@ func (w *Plan) keepSettled() {
 		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.keepsFailure(d))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
-				if t.Failure = new(*d.Outcome); w.Guard != nil { // others write what release 0.5 does
-					t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
-				}
+				t.Failure = new(*d.Outcome)
+				t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
 			}
 			later[t], d.Settled = true, t.Failure != nil
 		} else if d.Settled && d.backOff.unfired {

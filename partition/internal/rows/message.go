@@ -21,7 +21,7 @@ type OutboxMessage struct {
 	// Cut is the sender's cut number when the message was written.
 	Cut   uint64
 	Event history.Event
-	// KeepDropped is set if code of edition 2 sends an event. It is kept for people if it finds no open run.
+	// KeepDropped is set if an entity or code that tracks messages sends an event. It is kept if it finds no open run.
 	KeepDropped bool
 
 	again bool // not stored
