@@ -52,7 +52,7 @@ type ActivityTask struct {
 	// Home is [history.TaskOptions].Home. It is only known on the leader's node.
 	Home string `msgpack:"-" json:"-"`
 	// Keeper is the process of the Go worker that keeps the execution. Only that one gets the Invitation. It may get
-	// KeptInput in place of Input. All three need [history.EditionLevel].
+	// KeptInput in place of Input.
 	Keeper     string     `msgpack:",omitempty" json:"-"`
 	Invitation Invitation `msgpack:",omitempty" json:"-"`
 	KeptInput  Checksum   `msgpack:",omitempty" json:"-"`

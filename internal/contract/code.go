@@ -79,7 +79,7 @@ type EpisodeRequest struct {
 	// if there are none. Any goroutine may call it while the request runs. See [history.Episode].Compared.
 	Kept func(context.Context) ([]history.KeptDecision, error)
 	// Guarded is set while the run claims its steps after a guarded rewind. The leader must then allow each attempt of a
-	// local activity, so a Go worker of release 0.5 must not get the episode.
+	// local activity.
 	Guarded bool
 	// Arrived holds the new events. The first one is OrchestratorStarted.
 	Arrived []history.Event
@@ -88,7 +88,7 @@ type EpisodeRequest struct {
 	// TooLarge is set if the episode has run before and was too large to record: it says why.
 	// The code must then panic when it starts something, so that it can undo earlier steps.
 	TooLarge string
-	// Overrun is the failure with which the run must end, because it has exceeded a limit. It needs edition 2.
+	// Overrun is the failure with which the run must end, because it has exceeded a limit. Only code that cleans up gets it.
 	Overrun *history.Failure
 	// NewFields depends on the release of the host. It may be nil.
 	NewFields *codecs.NewFields
@@ -103,7 +103,7 @@ type EpisodeRequest struct {
 	Parked bool
 	// Marks are zero unless the leader is in another process.
 	Marks Marks
-	// FormatLevel is that of the cluster. Leaders before [history.EffectsLevel] leave it 0.
+	// FormatLevel is that of the cluster.
 	FormatLevel int
 	// Origin is only known on the leader's node.
 	Origin Origin
@@ -142,9 +142,9 @@ type Origin struct {
 	Last, Caller uint64
 	// Continued is the release that has just continued it as new, and so has written its input. Last is 0 then.
 	Continued uint64
-	// FollowsEdition is set before the first episode, if code of an SDK with an edition has continued it as new.
+	// FollowsEdition is set before the first episode, if code of an SDK that cleans up has continued it as new.
 	FollowsEdition bool
-	// Home names the release of Go workers to which a run of edition 2 belongs.
+	// Home names the release of Go workers to which the run belongs. A run under old rules has none.
 	Home string
 	// Created is zero before the first episode of an instance that has continued as new.
 	Created time.Time
@@ -193,9 +193,6 @@ type EntityRequest struct {
 	// Full lists the entities whose inbox is full, sorted. An operation that signals one of
 	// them must fail.
 	Full []history.InstanceID
-	// MayFollow says that all nodes know orchestrations that tell an entity their end, and those that an
-	// entity cancels. If not, operations that want that must fail.
-	MayFollow bool
 	// Parked is as in [EpisodeRequest].
 	Parked bool
 	// Fit says how well the code must fit. The run ends before the first operation that it does not fit. If
@@ -210,15 +207,13 @@ type EntityRequest struct {
 	Older bool
 }
 
-// UnknownWriter is [EntityRequest].Writer for a state whose record names none, as below format level 6.
+// UnknownWriter is [EntityRequest].Writer for a state whose record names none, because it was stored before release 0.5.
 const UnknownWriter = 1
 
 // OlderReleaseError says that only older releases than the writer of a state could run an operation, and that they
 // would drop fields.
 type OlderReleaseError struct {
 	*history.UnfitError
-	// Absent is how long ago the writer or a newer release was last seen. 0: one is there, but has not run the operation.
-	Absent time.Duration
 }
 
 // Unwrap returns what the older release has answered.

@@ -12,8 +12,6 @@ import (
 // worker runs the episode that the leader would ask for next, and sends that [EarlyEpisode] with the result. The
 // leader uses it in place of a call if its request is the one that the worker has foreseen. Otherwise it takes the
 // result alone; the worker's copy then has another mark than the leader expects, and is replayed.
-//
-// All of this needs [history.EditionLevel].
 
 // Invitation describes the episode that follows if an attempt succeeds, and nothing else happens meanwhile. The zero
 // value invites to none.

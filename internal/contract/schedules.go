@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Scheduled makes a restart or a fork a run of a schedule. It needs [history.EditionLevel].
+// Scheduled makes a restart or a fork a run of a schedule.
 type Scheduled struct {
 	Parent *history.ParentInstance
 	Time   time.Time
@@ -17,5 +17,4 @@ type CompletedRun struct {
 	ID       history.InstanceID
 	Schedule string
 	Time     time.Time
-	Edition  int
 }

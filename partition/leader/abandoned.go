@@ -20,7 +20,7 @@ const abandonedBytes = 256 << 10
 func (ac *activities) withAbandoned(in *loadedInstance, t partition.Turn) ([]history.Event, error) {
 	end, decided := t.Episode.Completion(), t.Episode.Decided
 	abandons := end != nil || slices.ContainsFunc(decided, func(e history.Event) bool { return e.Body.Kind() == history.KindTaskCanceled })
-	if !abandons || end != nil && end.Status == history.ContinuedAsNew || !ac.cfg.RecordAttempts() {
+	if !abandons || end != nil && end.Status == history.ContinuedAsNew {
 		return decided, nil
 	}
 	open := in.record.Activities - unstoredOutcomes(t.Messages) - unstoredOutcomes(t.Waiting)

@@ -12,7 +12,7 @@ import (
 // A turn takes the outcome of activity 0, cancels activity 1, and ends with the largest fan-out. Only
 // activity 2 has not failed. There is no store, because nothing may be read.
 func TestAbandonedAttemptsAreBounded(t *testing.T) {
-	ac := &activities{base: &base{cfg: Config{RecordAttempts: func() bool { return true }}}}
+	ac := &activities{base: &base{}}
 	in := &loadedInstance{record: &partition.Record{Activities: maxPendingDecisions}, attempts: map[int32]*attempt{}}
 	at := time.Unix(1e9, 0)
 	row := &partition.Activity{Attempts: []history.Attempt{{Number: 1, Took: time.Hour, End: at, Error: strings.Repeat("x", 200), Retry: at}}}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
@@ -23,19 +22,13 @@ var (
 // parkAbandoned parks an instance whose job got an [ErrNoLocal].
 func (pk *parking) parkAbandoned(j *job) error {
 	cause := partition.LocalActivityUnbound
-	switch known := pk.cfg.atLevel(history.EffectsLevel); {
-	case reason.Of(j.err).Code == reason.NeedsUpgrade && j.request.FormatLevel < history.EditionLevel:
-		pk.trials.continued(j.instance) // a leader of release 0.5 has parked it, and others, for their code
-		return pk.parkUntilRoom(j.instance, pk.backpressure.waitForLevelOf(history.EditionLevel, j.err.Error()))
-	case errors.Is(j.err, ErrCodec) && !known:
-		pk.logger.Warn("codec failed, and the episode will run again", "instance", j.instance.addr.String(), "error", j.err)
-		return pk.instances.retryLater(j.instance)
+	switch {
 	case errors.Is(j.err, ErrCodec):
 		cause = partition.CodecFailed
 		if contract.ReasonOf(j.err).Code != reason.UnknownField {
 			pk.trials.planCodecRound()
 		}
-	case errors.Is(j.err, ErrPanicked) && known:
+	case errors.Is(j.err, ErrPanicked):
 		cause = partition.Panicked
 	case errors.Is(j.err, ErrMismatch):
 		cause = partition.Nondeterministic

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -40,9 +41,9 @@ type activities struct {
 	recovering  int         // of those that were read so far: how many wait for a commit
 	released    [][2][]byte // ranges of them whose instances were resumed, or have canceled many
 
-	unnoted     unnoted
-	intentHolds intentHolds
-	suspects    suspects
+	unnoted  unnoted
+	holds    atomic.Int32 // calls of [Leader.HoldAttempts] that are not released; any goroutine may change it
+	suspects suspects
 }
 
 // attempt is a pending activity in memory. Its id is that of the newest attempt.
@@ -118,13 +119,13 @@ func (ac *activities) callerIn(in *loadedInstance, e *history.Episode) uint64 {
 }
 
 // callerOf returns the release to which a new activity belongs; 0: its input decides. A call has none of its own if a
-// rewind, a guard or a fork has made it. In edition 2, or during a canary, it then goes where its run is.
+// rewind, a guard or a fork has made it. It goes where its run is if that stays with its release, or during a canary.
 func (ac *activities) callerOf(a *attempt) uint64 {
 	in := a.instance
 	if a.row.Caller() != 0 || in.record.Writer == 0 || ac.cfg.NeedsCaller == nil || !ac.cfg.NeedsCaller(in.ref.Hub, a.row.Name) {
 		return a.row.Caller()
 	}
-	if in.record.Edition >= 2 || ac.cfg.Hub(in.ref.Hub).Canary.IsSet() {
+	if in.record.StaysWithRelease() || ac.cfg.Hub(in.ref.Hub).Canary.IsSet() {
 		return in.record.Writer
 	}
 	return 0

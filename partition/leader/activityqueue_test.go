@@ -156,7 +156,7 @@ func TestPlacesInAQueueOnDisk(t *testing.T) {
 		b.start("late", &history.TaskScheduled{Name: "step", Options: &history.TaskOptions{ScheduleToStart: time.Second}})
 		b.start("once", &history.TaskScheduled{Name: "step", Options: &history.TaskOptions{AtMostOnce: true}})
 		b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("suspended")}))
-		b.must(b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: ref("terminated")}))
+		b.terminate(ref("terminated"))
 
 		b.expect("retried#0 a#0 a#1")
 		b.leader.Complete(ActivityResult{Attempt: b.given[0].Attempt, Failure: &history.Failure{Message: "no"}}, func(error) {})
@@ -202,7 +202,7 @@ func TestDeletedActivitiesLeaveNoRows(t *testing.T) {
 		if b.scratchRows() == 0 {
 			t.Fatal("the queue is not on the disk")
 		}
-		b.must(b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: ref("a")}))
+		b.terminate(ref("a"))
 		if n := b.scratchRows(); n > 0 {
 			t.Errorf("%d rows are left", n)
 		}
@@ -255,7 +255,7 @@ func TestEmptiedQueueWakesUp(t *testing.T) {
 		}
 		last := tasks[len(tasks)-1]
 		b.start("a", tasks...)
-		b.must(b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: ref("a")}))
+		b.terminate(ref("a"))
 		b.locked(func() { b.room[last.Name] = 1 })
 		b.leader.BindingsChanged()
 		b.start("b", last)

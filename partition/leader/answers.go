@@ -16,7 +16,7 @@ type answers struct {
 	deleteAt     time.Duration       // when old answers are deleted next, by the loop's uptime
 	deleteBefore time.Time           // the answers to delete then: those to requests sent before
 	updates      forgetting
-	byTime       bool // there may be answers under keys of the form [partition.ByTime]
+	byTime       bool // an older release may have left answers under keys of the form [partition.ByTime]
 	// purged says for each slot until when the requests were first sent whose answers were purged without
 	// leaving one of the hashes; see [answers.refuseUntil].
 	purged map[history.Slot]time.Time
@@ -47,16 +47,6 @@ func (an *answers) read(q *request, a partition.Address) (*partition.Answer, err
 		}
 	}
 	return partition.ReadAnswer(&an.state, a, partition.ByMinute, q.identity.ID, q.identity.Sent)
-}
-
-// keyForm returns the form of the keys for new answers. Nodes that do not know lists look for them under
-// the older form.
-func (an *answers) keyForm() partition.KeyForm {
-	if an.cfg.Lists() {
-		return partition.ByMinute
-	}
-	an.byTime = true
-	return partition.ByTime
 }
 
 // AnswerGrace is how long an answer stays after its window has passed, at least and in real time.

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// From edition 2 on, code takes events, updates and timers in the order of its history. So that must be the order in
-// which they have happened.
+// Code that tracks messages takes events, updates and timers in the order of its history. So that must be the order in
+// which they have happened. See [partition.Record.TracksMessages].
 
 // maxCaughtUp bounds the timers that fire before one message, because one entry stores them all.
 const maxCaughtUp = 4096
@@ -22,7 +22,7 @@ func (m *message) isEventOrUpdate() bool {
 // catchUp fires the due timers of an instance before it gets a message. Timers lag after a change of leader, and
 // while many are due. A late message must not overtake its deadline then.
 func (ts *timers) catchUp(in *loadedInstance) error {
-	if in.record.Edition < 2 || in.record.Timers == 0 || in.noTimerBefore.After(ts.now) || !ts.mayLag() {
+	if !in.record.TracksMessages() || in.record.Timers == 0 || in.noTimerBefore.After(ts.now) || !ts.mayLag() {
 		return nil
 	}
 	due, err := ts.unfired(in)

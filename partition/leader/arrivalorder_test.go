@@ -8,16 +8,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
-// listener is code of edition 2. It sets timers of two hours, one hour and a day, and notes what arrives.
+// listener is code that tracks messages. It sets timers of two hours, one hour and a day, and notes what arrives.
 type listener struct {
 	fakeExecutor
 	heard []string
-	err   error // of each episode
 }
 
 func (l *listener) Episode(_ context.Context, req EpisodeRequest) (episode history.Episode, _ error) {
@@ -34,13 +31,12 @@ func (l *listener) Episode(_ context.Context, req EpisodeRequest) (episode histo
 			l.heard = append(l.heard, b.Name)
 		}
 	}
-	return episode, l.err
+	return episode, nil
 }
 
 func newListener(t *testing.T) (*smallNode, *listener) {
 	n, code := newSmallNode(t), &listener{}
-	n.loop.cfg.Executor, n.loop.cfg.FormatLevel = code, func() int { return history.EditionLevel }
-	n.loop.cfg.Programs = func(string) []string { return []string{"the same"} }
+	n.loop.cfg.Executor = code
 	return n, code
 }
 
@@ -87,35 +83,4 @@ func TestLookLetsOnlyOneEventOvertake(t *testing.T) {
 			t.Errorf("a look for a divides %s into %s, want %s", inbox, got, want)
 		}
 	}
-}
-
-// A leader of release 0.5 does not know the reason, and parks the runs as if they lacked a local activity.
-func TestEditionGoesOnAfterAnOldLeader(t *testing.T) {
-	n, code := newListener(t)
-	level, ids := history.EffectsLevel, []string{"a", "b", "c"}
-	n.loop.cfg.FormatLevel = func() int { return level }
-	allAre := func(want string) {
-		t.Helper()
-		for range 2 * len(ids) {
-			n.now = n.now.Add(flowControlPoll)
-			n.settle()
-		}
-		for _, id := range ids {
-			n.expect(id, n.state(id), want)
-		}
-	}
-	why := reason.NeedsUpgrade.With("2")
-	code.err = contract.Because(ErrNoLocal, why.Text())
-	for _, id := range ids {
-		n.settle(n.start(id, "listen"))
-	}
-	allAre("Pending lacks-local")
-	code.err = why.Mark(code.err)
-	n.must(n.loop.parking.recover())
-	allAre("Pending needs-upgrade")
-	code.err = nil // a host that records the edition too early
-	n.must(n.loop.parking.recover())
-	allAre("Pending needs-upgrade")
-	level = history.EditionLevel
-	allAre("Running")
 }

@@ -23,7 +23,7 @@ func (a *attempt) hasIntent() bool { return !a.row.MayHaveBegun.IsZero() || a.ro
 // when that is committed. It returns false and records nothing if no node would take the attempt now.
 func (ac *activities) recordIntent(a *attempt, level int) bool {
 	q, l := ac.queueOf(a.id.Hub, a.row), &a.row.Losses
-	if !ac.intentHolds.allow() {
+	if ac.handsOver() {
 		return false
 	}
 	if level >= suspicion.Suspect {

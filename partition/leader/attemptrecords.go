@@ -15,9 +15,6 @@ import (
 // attemptsWith returns the recorded attempts of an activity, followed by the present one if that has begun.
 // present says how it ended; this function adds where and how long it ran.
 func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []history.Attempt {
-	if !ac.cfg.RecordAttempts() {
-		return a.row.Attempts
-	}
 	earlier, began := a.row.Attempts, a.began
 	present.Number, present.Node, present.Release = int32(a.row.Attempt), a.node, a.release
 	switch {
@@ -39,7 +36,7 @@ func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []histor
 // noteFailed adds the present attempt to the row in memory. The caller writes the row.
 func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time) {
 	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: attemptError(f), Retry: history.StoredTime(retry)})
-	if f.Type == history.FailurePanic && ac.cfg.atLevel(history.EditionLevel) {
+	if f.Type == history.FailurePanic {
 		a.row.Panic = shortPanic(f)
 	}
 }
@@ -64,7 +61,7 @@ func attemptError(f *history.Failure) string {
 // after the first loss.
 func (ac *activities) noteLost(a *attempt, why string) {
 	ac.noteFailed(a, &history.Failure{Message: why + "; the attempt may have acted"}, time.Time{})
-	if a.row.MayHaveActed && ac.cfg.RecordAttempts() {
+	if a.row.MayHaveActed {
 		partition.RecordMayHaveActed(&ac.state, a.instance.addr, a.id.TaskID, a.row)
 	}
 }
@@ -83,7 +80,7 @@ func (ac *activities) addAttempts(a *attempt, outcome history.Body) {
 // noteEarlierFunction says in the success of an activity that an earlier attempt may still run, as on a host that is
 // cut off. A failure says so with MayHaveActed.
 func (ac *activities) noteEarlierFunction(a *attempt, outcome *history.Event) error {
-	if !a.row.MayHaveActed || outcome.Body.Kind() != history.KindTaskCompleted || !ac.cfg.atLevel(history.EditionLevel) {
+	if !a.row.MayHaveActed || outcome.Body.Kind() != history.KindTaskCompleted {
 		return nil
 	}
 	note, err := outcome.Note()

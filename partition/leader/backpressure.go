@@ -37,9 +37,6 @@ type backpressure struct {
 
 	full  map[InstanceRef]*fullEntity // in all partitions
 	askAt time.Duration               // when to ask next whether they have room, by the loop's uptime
-
-	belowLevel  heldSenders // see flowlevel.go
-	neededLevel int         // the highest that one of them needs; 0: that of flow control
 }
 
 // noRoomError says that an instance has to wait, because what it sends to is full.
@@ -67,9 +64,6 @@ var errFlooded = errors.New("an orchestration in a critical section signals a fu
 // [errFlooded].
 func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error {
 	for _, e := range decided {
-		if err := bp.checkLevel(e); err != nil {
-			return err
-		}
 		var to history.InstanceID
 		detached := false
 		switch body := e.Body.(type) {
@@ -155,7 +149,7 @@ func (bp *backpressure) lanesDue() time.Duration {
 			return atOnce
 		}
 	}
-	return bp.levelDue()
+	return never
 }
 
 func (bp *backpressure) mayReleaseSenders(lane *outLane) bool {
@@ -168,9 +162,6 @@ func (bp *backpressure) mayReleaseStarters(lane *outLane) bool {
 
 // retryForLanes tries the instances again that are parked because a lane was full.
 func (bp *backpressure) retryForLanes() error {
-	if bp.levelDue() == atOnce {
-		bp.parking.scanWaitingForLane(flowControlName, &bp.belowLevel)
-	}
 	for _, lane := range bp.lanes.outLanes {
 		if bp.mayReleaseSenders(lane) {
 			bp.parking.scanWaitingForLane(laneName(lane.to), &lane.senders)

@@ -60,18 +60,6 @@ type base struct {
 }
 
 func newBase(cfg Config) *base {
-	if cfg.Lists == nil {
-		cfg.Lists = func() bool { return true }
-	}
-	if cfg.MayFollow == nil {
-		cfg.MayFollow = func() bool { return true }
-	}
-	if cfg.RecordAttempts == nil {
-		cfg.RecordAttempts = func() bool { return true }
-	}
-	if cfg.KeepChildIDs == nil {
-		cfg.KeepChildIDs = func() bool { return true }
-	}
 	if cfg.RoundTrip == nil {
 		cfg.RoundTrip = func() time.Duration { return 0 }
 	}

@@ -27,7 +27,6 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	cs.addHeldWork(rec)
 	cs.addPlace(rec.Place)
 	rd.addSlowRun(&cs)
-	rd.addHeldWrites(&cs)
 	cs.addBackOffs(rec.Retries)
 	cs.addNamed(history.WaitsForEvent, rec.Awaits)
 	if rec.StartArmed {
@@ -97,13 +96,6 @@ func (rd *readers) addSlowRun(cs *causes) {
 	}
 }
 
-// addHeldWrites adds that an attempt runs, but waits in a write to a stream.
-func (rd *readers) addHeldWrites(cs *causes) {
-	if !rd.cfg.flowControl() && rd.attempts.writesAreHeld(InstanceRef{cs.addr.Hub, cs.addr.ID}) {
-		cs.add(history.Cause{Kind: history.WaitsForCapacity, State: history.NeedsUpgrade, Reason: "an activity writes to a stream, and " + belowStreams})
-	}
-}
-
 // fullDisks is the cause of all that wait in a partition with [NoSpace].
 var fullDisks = history.Cause{Kind: history.WaitsForCapacity, State: history.DisksFull, Reason: "the disks of its partition are full"}
 
@@ -153,7 +145,7 @@ func (cs *causes) addParked(rec *partition.Record) {
 		_, c.Target, _ = strings.Cut(rec.Parked.Name, "/") // see [entityName]; lanes have no target
 		if rec.Parked.LacksMemory() {
 			c.State = history.MemoryTooSmall
-		} else if rec.Parked.Name == flowControlName {
+		} else if rec.Parked.Name == partition.BelowLevel { // by an older release, and not tried since
 			c.State = history.NeedsUpgrade
 		}
 	case partition.Stuck:

@@ -26,17 +26,15 @@ type Config struct {
 	Dispatcher Dispatcher
 	// LateSurvey may be nil if there never are Go workers.
 	LateSurvey LateSurvey
-	// FindFunctions asks all nodes for which of the activities a function runs, or is about to. Of an ID, only the task
+	// TraceFunctions asks all nodes for which of the activities a function runs, or is about to. Of an ID, only the task
 	// hub, the instance and the task count; [history.NoID] stands for all tasks. It does not block, and calls done once,
 	// from any goroutine, with an element for each ID. A node that is alive and does not answer may run all of them.
-	// So may the processes of which only a node that has just gone knew.
+	// So may the processes of which only a node that has just gone knew. It also tells of hosts that have gone silent.
 	// It may be nil. Then each grace takes its full time.
-	FindFunctions func(activities []AttemptID, done func(runs []bool))
+	TraceFunctions func(activities []AttemptID, done func([]FunctionTrace))
 	// AskToEnd cancels the context of an attempt whose result is still wanted. It does not block. It may be nil; then
 	// the function hears nothing before its grace is over.
 	AskToEnd func(attempt AttemptID, reason string)
-	// TraceFunctions is FindFunctions that also tells of hosts which have gone silent. If it is set, it is used instead.
-	TraceFunctions func(activities []AttemptID, done func([]FunctionTrace))
 	// Keeper returns the process of the Go worker that keeps an execution, and the mark of its copy. The process is empty
 	// if there is none that runs early episodes. It does not block, and may be nil.
 	Keeper func(ExecutionKey) (process string, mark uint64)
@@ -44,7 +42,7 @@ type Config struct {
 	NeedsCaller func(hub history.TaskHub, activity string) bool
 	// RunsInGo reports whether a node or a Go worker runs an attempt. It does not block, and may be nil.
 	RunsInGo func(AttemptID) bool
-	// TurnRunsOn makes FindFunctions find an instance that has ended during a turn, until returned is called. It may be nil.
+	// TurnRunsOn makes TraceFunctions find an instance that has ended during a turn, until returned is called. It may be nil.
 	TurnRunsOn func(InstanceRef) (returned func())
 	// Warden finds activities that end their process. Nil: lost attempts are repeated without end.
 	Warden suspicion.Warden
@@ -80,27 +78,8 @@ type Config struct {
 	// Clock reads the wall clock. The partition's clock follows it, but never runs backward.
 	// Nil: time.Now.
 	Clock func() time.Time
-	// Lists reports whether instances are listed. It is false as long as the cluster has nodes that do
-	// not know lists, and never becomes false again. Nil: they are.
-	Lists func() bool
-	// MayFollow reports whether entities may follow the orchestrations that they start; see
-	// [EntityRequest.MayFollow]. Nil: they may.
-	MayFollow func() bool
-	// RecordAttempts reports whether all nodes can read a [history.Attempt]. Nil: they can.
-	RecordAttempts func() bool
-	// KeepChildIDs reports whether a rewind may write [history.ExecutionRewound].Children. Nil: it may.
-	KeepChildIDs func() bool
-	// WholeInputs reports whether a rewind may write the form [partition.WholeInputs]. Nil: it may.
-	WholeInputs func() bool
-	// StoreOnce reports whether all nodes can read large payloads that are stored once. Nil: they can.
-	StoreOnce func() bool
-	// CountBuffered reports whether all nodes know [partition.Record].BufferedBytes. Nil: they do.
-	CountBuffered func() bool
-	// KeepFailedSignals reports whether all nodes know the rows of failed signals. Nil: they do.
-	KeepFailedSignals func() bool
-	// FlowControl reports whether all nodes know queues, limiters, receipts and streams. Nil: they do.
-	FlowControl func() bool
-	// FormatLevel returns that of the cluster, for the forms from [history.EffectsLevel] on. Nil: that level.
+	// FormatLevel returns that of the cluster, for the code of orchestrators. It is never below the oldest level at
+	// which nodes work. Nil: [history.NewestLevel].
 	FormatLevel func() int
 	// RetryJitter lengthens the waits before retries as their [history.Jitter] allows. Without it, they are exact.
 	RetryJitter bool
@@ -127,7 +106,7 @@ type Config struct {
 	// Meter gets what [Stats] cannot say. It may be nil.
 	Meter Meter
 	// HubMeter may be nil, too.
-	HubMeter hubMeter
+	HubMeter HubMeter
 	// Logger may be nil.
 	Logger *slog.Logger
 	Limits Limits
@@ -161,8 +140,8 @@ type Meter interface {
 	Ended(e Ended)
 }
 
-// hubMeter measures committed events by task hub. The loop calls it, so it must not block.
-type hubMeter interface {
+// HubMeter measures committed events by task hub. The loop calls it, so it must not block.
+type HubMeter interface {
 	// Began and Ended are like those of [Meter].
 	Began(hub history.TaskHub, name string)
 	Ended(hub history.TaskHub, e Ended)
@@ -254,9 +233,6 @@ type Limits struct {
 	// OperationWait is how long an operation of an entity waits for a node that binds it. Default 10
 	// minutes. With a negative value, it fails at once.
 	OperationWait time.Duration
-	// ReleaseWait is how long an entity waits for the release that has written its state, before an older one may drop
-	// fields. Default 10 minutes; negative: not at all; [math.MaxInt64]: without end.
-	ReleaseWait time.Duration
 }
 
 func (l Limits) withDefaults() Limits {
@@ -293,25 +269,16 @@ func (l Limits) withDefaults() Limits {
 	duration(&l.Backlog, 2*time.Second)
 	duration(&l.Stuck, time.Minute)
 	duration(&l.AnswerWindow, 10*time.Minute)
-	if l.ReleaseWait == 0 {
-		l.ReleaseWait = 10 * time.Minute
-	}
 	if l.OperationWait == 0 {
 		l.OperationWait = 10 * time.Minute
 	}
 	return l
 }
 
-// flowControl is [Config].FlowControl with its default.
-func (c *Config) flowControl() bool { return c.FlowControl == nil || c.FlowControl() }
-
 // formatLevel is [Config].FormatLevel with its default.
 func (c *Config) formatLevel() int {
 	if c.FormatLevel == nil {
-		return history.EffectsLevel
+		return history.NewestLevel
 	}
 	return c.FormatLevel()
 }
-
-// atLevel reports whether all nodes know the forms of a format level.
-func (c *Config) atLevel(level int) bool { return c.formatLevel() >= level }

@@ -81,13 +81,24 @@ type ExecutionKey = contract.ExecutionKey
 // EpisodeRequest asks for one episode.
 type EpisodeRequest = contract.EpisodeRequest
 
-// Workers knows the workers of the Durable Task protocol that are connected to any node. The loop calls it, so
-// it must not block.
+// Workers knows the workers that are connected to any node: those of the Durable Task protocol, and Go workers. The
+// loop calls it, so it must not block.
 type Workers interface {
 	// Any reports whether there are any.
 	Any() bool
 	// Wants reports whether one of them asks for some work.
 	Wants(history.Work) bool
+	// WantsInGo reports whether a Go worker does. These count as nodes: their jobs take common places, and are
+	// parked if they do not yield.
+	WantsInGo(history.Work) bool
+	// HasRoom reports whether they take another job, besides those that this leader runs.
+	HasRoom(work history.Work, running, slow int) bool
+	// OfSDKs returns the IDs of the workers of Microsoft's SDKs, in a stable order.
+	OfSDKs() map[history.TaskHub][]string
+	// AnySilent reports whether a worker of a task hub has stopped answering.
+	AnySilent(history.TaskHub) bool
+	// HeldUpBySilence reports whether work waits because of such workers. begun is set if an SDK has begun the run.
+	HeldUpBySilence(work history.Work, begun bool) bool
 }
 
 // EntityExecutor runs the code of entities. It is safe for concurrent use. The leader never
@@ -173,7 +184,7 @@ type LaneRun struct {
 	To    uint32
 	First uint64 // the number of the first message
 	// Messages are as [partition.OutboxMessage.Encode] returns them. The tag is the name on the
-	// wire; older nodes expect it.
+	// wire; other releases expect it.
 	Messages [][]byte `msgpack:"Letters"`
 	Cut      uint64   // the sender's cut number
 	// Asked lists entities of the receiver; the sender wants to know which of them are
@@ -186,7 +197,7 @@ type LaneAnswer struct {
 	Received uint64 // all messages up to this number are recorded
 	Cut      uint64 // the receiver's cut number
 	// Full lists the full entities among those that the run signals or asks about. The tag has
-	// the name on the wire; older nodes expect it.
+	// the name on the wire; other releases expect it.
 	Full []FullEntity `msgpack:"Crowded,omitempty"`
 }
 

@@ -131,8 +131,30 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	return dl.instances.post(in, m)
 }
 
+// deliverPlainStart delivers a start that has no event with it. It replaces no ended run, although the Durable Task
+// protocol asks for that: all steps would run again. A parent may still replace its own child.
+func (dl *delivery) deliverPlainStart(in *loadedInstance, started *history.ExecutionStarted, m *message) error {
+	if in.record != nil && started.ReplacesEnded {
+		started = new(*started)
+		started.ReplacesEnded = false
+		dl.warnIfKept(in, started)
+	}
+	m.Event.Body = started
+	return dl.deliverStart(in, started, m)
+}
+
+// warnIfKept logs a start that an ended run has refused, if it has no parent that would get an error.
+func (dl *delivery) warnIfKept(in *loadedInstance, started *history.ExecutionStarted) {
+	if started.Parent != nil || !in.record.Status.Ended() || in.record.IsExecution(started.ExecutionID) || dl.uptime < dl.nextKeptLog {
+		return
+	}
+	dl.nextKeptLog = dl.uptime + mismatchLogPause
+	dl.logger.Warn("started nothing, because an ended run has that ID; use a new ID, or purge the run",
+		"taskhub", string(in.ref.Hub), "instance", string(in.ref.ID), "name", started.Name)
+}
+
 // deliverOrDrop delivers an event, or drops it if no run is open. Its sender gets no error, so it is kept for people if
-// the sender or the ended run has edition 2.
+// the sender or the ended run tracks messages.
 func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
 	if in.record != nil && !in.record.Status.Ended() {
 		return dl.deliverEvent(in, m)
@@ -154,7 +176,7 @@ func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMess
 }
 
 func keepsDropped(in *loadedInstance, sent *partition.OutboxMessage) bool {
-	return sent.KeepDropped || in.record != nil && in.record.Edition >= 2
+	return sent.KeepDropped || in.record != nil && in.record.TracksMessages()
 }
 
 // deliverEvent gives an open run an event from another orchestration. Such an event cannot be
@@ -173,7 +195,7 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 			Type: history.FailureFlooded, NonRetriable: true,
 			Message: fmt.Sprintf("orchestration %q has %s that it has not taken, and other orchestrations send it more", in.addr.ID, untakenNow),
 		}}
-		if in.cleansUp(nil) {
+		if in.record.CleansUp() {
 			return dl.deliverToFlooded(in, m, end.Failure)
 		}
 		dl.stats.DroppedEvents++
@@ -222,14 +244,14 @@ func (dl *delivery) deliverReply(in *loadedInstance, sent *partition.OutboxMessa
 		if call != nil && call.Target == sent.From {
 			return dl.instances.post(in, m)
 		}
-		if call == nil && !in.fresh && dl.cfg.atLevel(history.EffectsLevel) {
+		if call == nil && !in.fresh {
 			if err := partition.KeepLateReply(&dl.state, in.addr, in.record, &m.InboxMessage); err != nil {
 				return err
 			}
 			dl.discardRecorded(m)
 			return nil
 		}
-	} else if r := in.record; r != nil && r.HistoryOf != "" && r.Status != history.Completed && !in.fresh && dl.cfg.atLevel(history.EffectsLevel) {
+	} else if r := in.record; r != nil && r.HistoryOf != "" && r.Status != history.Completed && !in.fresh {
 		if err := partition.KeepEarlierReply(&dl.state, in.addr, r, &m.InboxMessage, sent.ToExecution); err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 // Package leader runs the instances of one partition while this node leads it.
 //
-// This package is not for users, though it stays compatible: run a node with package embedded,
+// This package is not for users, and may change in any release. Run a node with package embedded,
 // and set [Limits] in its cluster.Config.
 //
 // One loop owns the partition's memory. It takes inputs, such as requests, results of
@@ -39,8 +39,7 @@
 //     outputs.go
 //   - Whose turn is next: runnable.go, readylist.go, turnqueues.go, pace.go, workerlines.go
 //   - Running a turn: episodes.go, replays.go, turns.go, early.go, turnsize.go, untried.go, revivals.go
-//   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go,
-//     flowlevel.go
+//   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go
 //   - Activities: activities.go, scheduled.go, results.go, tokens.go, heartbeats.go, activitylimits.go,
 //     attemptrecords.go, releasenames.go, abandoned.go, graces.go, taskcancel.go
 //   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
@@ -57,8 +56,7 @@
 //   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
 //     limiterrequests.go
 //   - Streams: streampublish.go, streamwrites.go, tokenwrites.go, streamreads.go, streamtails.go
-//   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, hublimits.go, hubedition.go,
-//     space.go
+//   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, hublimits.go, space.go
 //   - Deletion: purge.go, purger.go, sweeper.go, retention.go, schedules.go, archives.go, expiry.go, emptyhub.go,
 //     hubdeletion.go, bulkpurges.go
 //   - Backup and restore: cuts.go, freeze.go, pause.go

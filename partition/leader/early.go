@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 )
 
@@ -36,7 +35,7 @@ func (ac *activities) invite(a *attempt, task *ActivityTask) error {
 	in := a.instance
 	// An attempt that may run only once must not wait for an episode. Nor must a repeated one, whose process the episode
 	// may have ended.
-	if ac.cfg.Keeper == nil || !ac.cfg.atLevel(history.EditionLevel) || atMostOnce(a.row) || a.row.Attempt > 1 || a.row.MayHaveActed || task.Suspicion > 0 {
+	if ac.cfg.Keeper == nil || atMostOnce(a.row) || a.row.Attempt > 1 || a.row.MayHaveActed || task.Suspicion > 0 {
 		return nil
 	}
 	var mark uint64

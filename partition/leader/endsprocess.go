@@ -19,8 +19,7 @@ var ErrEndsProcess = errors.New(partition.HeldReason)
 // its messages, and asks again soon.
 var ErrSuspect = errors.New("the code waits until no other suspect runs")
 
-// endsProcess stands in the row of a held instance, after the programs. These keep leaders of release 0.3 from
-// trying it.
+// endsProcess stands in the row of a held instance, after the programs.
 const endsProcess = "ends the process"
 
 func isHeldRow(tried []string) bool { return slices.Contains(tried, endsProcess) }

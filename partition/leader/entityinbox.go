@@ -30,8 +30,6 @@ type entityInbox struct {
 	// waitedSince is when the wait began of the last operation that has failed for lack of code. It is zero
 	// if the queues have been empty since then.
 	waitedSince time.Time
-	// drop is set when the wait for a newer release is over, until the next run is recorded.
-	drop *fieldDrop
 }
 
 // holder names a critical section that holds an entity or asks for it.

@@ -35,8 +35,8 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 	j.request.Key, j.request.Name = es.instances.key(in), in.record.Name
 	j.entity = &EntityRequest{
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
-		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), MayFollow: es.cfg.MayFollow(), Parked: in.record.IsParked(),
-		Fit: es.waits.fit(in.record.Name), Created: in.record.Created, Modified: in.record.Entity.Modified, Writer: es.waits.writerOf(in),
+		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), Parked: in.record.IsParked(),
+		Fit: es.waits.fit(in.record.Name), Created: in.record.Created, Modified: in.record.Entity.Modified, Writer: writerOf(in.record),
 	}
 	for _, m := range j.messages {
 		j.entity.Operations = append(j.entity.Operations, m.Event)
@@ -117,17 +117,11 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	}
 	execution := in.record.Execution
 	before := es.state.open.size()
-	if !es.cfg.atLevel(history.EffectsLevel) {
-		j.batch.Writer = 0
-	} else if j.batch.KeepsWriter {
+	if j.batch.KeepsWriter {
 		j.batch.Writer = in.record.Writer
 	}
-	j.batch.KeepsEvents = j.batch.KeepsEvents && es.cfg.atLevel(history.EditionLevel)
-	if err := es.waits.noteDrop(in, j); err != nil {
-		return err
-	}
 	fx, err := partition.ApplyEntityTurn(&es.state, in.addr, in.record, partition.EntityTurn{
-		Began: j.began, Messages: inboxMessages(taken), Batch: j.batch, OldState: j.entity.State, Counted: es.cfg.Lists(),
+		Began: j.began, Messages: inboxMessages(taken), Batch: j.batch, OldState: j.entity.State,
 	})
 	if err != nil {
 		return err

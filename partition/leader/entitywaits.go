@@ -14,9 +14,9 @@ import (
 
 // entityWaits decides about an entity whose next operation no node can run.
 //
-// If no code can decode the state, the entity is parked for as long as it takes. If no code binds the
-// operation, the entity is parked for [Limits].OperationWait, and then the operation fails. The row of the
-// parked entity says when that wait began, so each leader ends it at the same time.
+// If no code can decode the state or knows all its fields, the entity is parked for as long as it takes. If no
+// code binds the operation, the entity is parked for [Limits].OperationWait, and then the operation fails. The row
+// of the parked entity says when that wait began, so each leader ends it at the same time.
 //
 // The rows name no programs. So [trials] tries all these entities whenever the bindings change.
 type entityWaits struct {
@@ -62,7 +62,7 @@ func (ew *entityWaits) recover() error {
 		return err
 	}
 	if first != nil {
-		ew.firstEnd, ew.nextRetry = startGrace(min(ew.cfg.Limits.OperationWait, ew.cfg.Limits.ReleaseWait)), minRetryPause
+		ew.firstEnd, ew.nextRetry = ew.startGrace(), minRetryPause
 	}
 	if first, err = ew.trials.firstRange(partition.ParkedEntitiesRange(ew.cfg.Partition, partition.StateMismatch)); first != nil {
 		ew.nextRetry = minRetryPause
@@ -70,7 +70,9 @@ func (ew *entityWaits) recover() error {
 	return err
 }
 
-func startGrace(wait time.Duration) time.Duration { return min(max(wait/10, 0), maxStartGrace) }
+func (ew *entityWaits) startGrace() time.Duration {
+	return min(max(ew.cfg.Limits.OperationWait/10, 0), maxStartGrace)
+}
 
 // fit returns how well code must fit the operations of an entity ("@name"). The search for the best code
 // takes time, and is of no use while all nodes run the same program.
@@ -132,7 +134,7 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 	if err != nil {
 		return true, err
 	}
-	end := ew.endOf(since, ew.cfg.Limits.OperationWait)
+	end := ew.endOf(since)
 	if end <= ew.uptime {
 		in.entity.waitedSince = since
 		return false, nil
@@ -170,9 +172,9 @@ func sinceIn(notes []string) (time.Time, bool) {
 }
 
 // endOf returns the uptime at which a wait is over.
-func (ew *entityWaits) endOf(since time.Time, wait time.Duration) time.Duration {
-	left := since.Add(wait).Sub(ew.now)
-	return max(ew.uptime+min(left, never-1-ew.uptime), startGrace(wait))
+func (ew *entityWaits) endOf(since time.Time) time.Duration {
+	left := since.Add(ew.cfg.Limits.OperationWait).Sub(ew.now)
+	return max(ew.uptime+min(left, never-1-ew.uptime), ew.startGrace())
 }
 
 // due: few entities are tried at a time, so that others need not wait behind them.
@@ -192,16 +194,12 @@ func (ew *entityWaits) scanPage() error {
 	var over [][]byte
 	next, err := ew.state.Page(ew.from, to, func(key, value []byte) (bool, error) {
 		_, p, err := partition.ParseParkedKey(key)
-		if err != nil {
-			return false, err
-		}
-		wait := ew.cfg.Limits.OperationWait
-		if p.AwaitsRelease() {
-			wait = ew.cfg.Limits.ReleaseWait
+		if err != nil || p.AwaitsRelease() { // that wait has no end
+			return err == nil, err
 		}
 		notes, err := partition.DecodeTried(value)
-		if since, ok := sinceIn(notes); ok && ew.endOf(since, wait) > ew.uptime {
-			ew.firstEnd = min(ew.firstEnd, ew.endOf(since, wait))
+		if since, ok := sinceIn(notes); ok && ew.endOf(since) > ew.uptime {
+			ew.firstEnd = min(ew.firstEnd, ew.endOf(since))
 		} else {
 			over = append(over, bytes.Clone(key))
 		}

@@ -92,7 +92,7 @@ type notice struct {
 }
 
 // measure tells the meters what the notice says. They may be nil.
-func (n *notice) measure(m Meter, byHub hubMeter) {
+func (n *notice) measure(m Meter, byHub HubMeter) {
 	s := &n.state
 	if n.began && m != nil {
 		m.Began(s.Name)

@@ -173,7 +173,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		if m.sentBy != "" && m.attempt != nil {
 			sent = append(sent, contract.SentResult{Index: len(arrived), Attempt: m.attempt.id, Process: m.sentBy})
 		}
-		if m.HasStart() && ep.cfg.atLevel(history.EditionLevel) { // the executor says if the history must keep it
+		if m.HasStart() { // the executor says if the history must keep it
 			arrived = append(arrived, m.Event)
 		} else if !m.EndsPause() {
 			arrived = append(arrived, m.Recorded())
@@ -363,7 +363,7 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 		ep.cfg.Executor.Forget(j.request.Key)
 		ep.instances.requestTurn(in)
 		return nil
-	case errors.Is(j.err, errFlooded) && in.cleansUp(j.episode.Decided) && j.request.TooLarge == "":
+	case errors.Is(j.err, errFlooded) && in.record.CleansUpIn(j.episode.Decided) && j.request.TooLarge == "":
 		in.newOverrun = cmp.Or(in.overrun(), failedFlooding(j.err).Completion().Failure)
 		return ep.record(in, j, errFlooded.Error()) // the signal must not be sent
 	case errors.Is(j.err, errFlooded):
@@ -405,7 +405,7 @@ func (ep *episodes) whyInvalid(in *loadedInstance, j *job) (why, err error) {
 		return nil, err
 	}
 	why, err = ep.whyNotPublished(in, j.episode.Published)
-	if full, ok := errors.AsType[streamFullError](why); ok && in.cleansUp(j.episode.Decided) {
+	if full, ok := errors.AsType[streamFullError](why); ok && in.record.CleansUpIn(j.episode.Decided) {
 		in.newOverrun, j.episode.Published = full.failure(), nil
 	} else if why != nil || err != nil {
 		return why, err

@@ -14,24 +14,12 @@ import (
 // stop gets through.
 const smallEventBytes = 1 << 10
 
-// noteBuffered notes what an episode has left untaken, and returns the episode as it may be recorded. While the record
-// must not have the number, it is lost with the leader's memory, and the next episode brings it back.
-func (ep *episodes) noteBuffered(in *loadedInstance, t partition.Turn) history.Episode {
-	if !t.ByServer {
-		in.bufferedBytes, in.scanned = t.Episode.BufferedBytes, inboxScan{}
-	}
-	if ep.cfg.CountBuffered != nil && !ep.cfg.CountBuffered() {
-		t.Episode.BufferedBytes = 0
-	}
-	return t.Episode
-}
-
 // buffered returns the payload of the events and updates in the history that no wait has taken.
 func (in *loadedInstance) buffered() int64 {
 	if in.record.Buffered == 0 {
 		return 0
 	}
-	return max(in.record.BufferedBytes, in.bufferedBytes)
+	return in.record.BufferedBytes
 }
 
 // awaits reports whether the code waits for an event.

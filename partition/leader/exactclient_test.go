@@ -14,6 +14,7 @@ import (
 type exactClient struct {
 	w      *world
 	id     string
+	ahead  time.Duration // of its clock
 	script []func()
 	begun  int
 	doing  string // empty: it is done
@@ -37,7 +38,7 @@ func (c *exactClient) send(to string, cmd command) *exactClient {
 }
 
 func (c *exactClient) newRequest(to string, cmd command) *request {
-	return &request{instance: ref(to), command: cmd, identity: RequestIdentity{ID: fmt.Sprint(c.id[1:], "/", c.begun), Sent: exactBegin.Add(c.w.now)}}
+	return &request{instance: ref(to), command: cmd, identity: RequestIdentity{ID: fmt.Sprint(c.id[1:], "/", c.begun), Sent: exactBegin.Add(c.w.now + c.ahead)}}
 }
 
 func (c *exactClient) try(q *request, action int) {
@@ -53,9 +54,9 @@ func (c *exactClient) try(q *request, action int) {
 		w.route(c.id, exactAddress(q.instance.ID).Partition).ask(sent, func(err error) {
 			switch {
 			case !waits(), errors.Is(err, ErrNotLeading), errors.Is(err, ErrOverloaded):
-			case errors.Is(err, ErrRequestExpired): // after a purge in the same slot; see [AnswerGrace]
+			case errors.Is(err, ErrRequestExpired): // after a purge; see [AnswerGrace]
 				if q.identity == sent.identity {
-					q.identity.Sent = exactBegin.Add(w.now)
+					q.identity.Sent = exactBegin.Add(w.now + c.ahead)
 				}
 			default:
 				w.require(err == nil, "requests succeed", "the client of %s %s: %v", c.id, c.doing, err)

@@ -23,6 +23,11 @@ func TestDealExactStates(t *testing.T) {
 	runs := dose.Of(1, 1+*exactRuns/4)
 	for i := range runs {
 		s := newScenario(*exactSeed + i)
+		s.plan = append(s.plan, planStep{0, "the client of i99, whose clock is far ahead, purges an instance", func(w *world) {
+			c := &exactClient{w: w, id: "i99", ahead: time.Hour} // so the purge refuses the whole slot
+			w.clients, w.ledger.purged = append(w.clients, c), append(w.ledger.purged, c.id)
+			c.run("seq:1", "0").send(c.id, &PurgeRequest{}).next()
+		}})
 		for at := 20 * time.Millisecond; at < 12*time.Second; at += at/3 + 10*time.Millisecond {
 			s.plan = append(s.plan, planStep{at, "the state is dealt out", func(w *world) {
 				state := dealtState{partitions: exactPartitions, of: exactPartitionOf}
@@ -42,7 +47,7 @@ func TestDealExactStates(t *testing.T) {
 		}
 	}
 	t.Log(seen)
-	for _, what := range []string{"recorded message", "own message", "message", "locks", "tickets", "stream-items", "ready", "purged", "tallies"} {
+	for _, what := range []string{"recorded message", "own message", "message", "locks", "tickets", "stream-items", "ready", "purged", "purged-hashes", "tallies"} {
 		if runs >= 10 && seen[what] == 0 {
 			t.Errorf("no state had: %s", what)
 		}

@@ -124,7 +124,8 @@ var exactClients = []struct {
 	{"cancels an activity, and waits for its outcome", func(c *exactClient) { c.cancelActivity("attempts-3") }},
 	{"rewinds a failed instance", func(c *exactClient) {
 		c.w.ledger.rewound = append(c.w.ledger.rewound, c.id)
-		c.start(c.id, "stumble").await(history.Failed, "").send(c.id, &RewindRequest{}).await(history.Completed, "a")
+		again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "broken"}}}
+		c.start(c.id, "stumble").await(history.Failed, "").send(c.id, &RewindRequest{Guard: again}).await(history.Completed, "a")
 	}},
 }
 

@@ -41,7 +41,7 @@ func (w *world) elect(p uint32, epoch uint64, skew time.Duration) {
 	tm.log = &idealLog{fakeLog: newFakeLog(w.db, epoch), Reader: w.db, w: w, term: tm}
 	cfg := Config{
 		Partition: p, Log: tm.log, Executor: newFakeExecutor(), Entities: newFakeEntities(), Dispatcher: &w.nodes,
-		Transport: tm, PartitionOf: exactPartitionOf, Limits: w.limits, FindFunctions: w.nodes.findFunctions,
+		Transport: tm, PartitionOf: exactPartitionOf, Limits: w.limits, TraceFunctions: w.nodes.traceFunctions,
 		Scratch: func() (*pebble.DB, []byte) { return w.scratch, fmt.Appendf(nil, "%d.%d ", p, epoch) },
 		Clock:   func() time.Time { return exactBegin.Add(w.now + skew) },
 		// Each leader has another setting, so it also falls.

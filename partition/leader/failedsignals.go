@@ -15,7 +15,7 @@ type FailedSignalsRequest struct {
 	Hub       history.TaskHub
 	Prefix    history.InstanceID // of the IDs; empty: all
 	After     history.InstanceID // Next of the page before; empty: the first page
-	// Events lists the dropped events instead. It needs [history.EditionLevel].
+	// Events lists the dropped events instead.
 	Events bool `msgpack:",omitempty"`
 }
 
@@ -59,7 +59,7 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (p
 type DismissRequest struct {
 	Entity InstanceRef
 	Until  time.Time
-	// Checks dismisses the steps to check of an orchestration instead. It needs [history.EditionLevel].
+	// Checks dismisses the steps to check of an orchestration instead.
 	Checks bool `msgpack:",omitempty"`
 }
 
@@ -113,9 +113,6 @@ func (fs *failedSignals) record(in *loadedInstance, j *job) error {
 	}
 	n := uint64(len(failed))
 	fs.whenCommitted(func() { fs.stats.FailedSignals += n })
-	if keep := fs.cfg.KeepFailedSignals; keep != nil && !keep() {
-		return nil
-	}
 	fs.noteKept(fs.now)
 	return partition.KeepFailedSignals(&fs.state, in.addr, failed)
 }

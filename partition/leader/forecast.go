@@ -143,11 +143,8 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: hubGuard(rd.cfg.Hub(addr.Hub), rec, req.Guard), WithParent: child != nil}
-		if rd.cfg.atLevel(history.EffectsLevel) {
-			o.Form = partition.WithNotes
-		}
-		f.Rewind, err = partition.ForecastRewindWith(o, counted, addr, rec)
+		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: req.Guard, WithParent: child != nil}
+		f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
 	}
 	if errors.Is(err, ErrNotRewindable) {
 		f.setObstacle(err)

@@ -37,7 +37,7 @@ func (l *Leader) Fork(ctx context.Context, req ForkRequest) (StartAnswer, error)
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return StartAnswer{}, err
 	}
-	req.fork, req.problem = partition.ReadForkOf(req.Past, req.Payloads, req.Of)
+	req.fork, req.problem = partition.ReadFork(req.Past, req.Payloads, req.Of)
 	return l.call(ctx, &request{instance: req.Instance, identity: req.Identity, command: &req})
 }
 
@@ -65,10 +65,9 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 // fork writes a new instance with the history of another one, and lets it run on from there.
 func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	ep.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, r.fork.Started(r.Execution, ep.now)))
-	if p := in.record.Place; p != nil && ep.cfg.atLevel(history.EffectsLevel) {
+	if p := in.record.Place; p != nil {
 		p.Age = r.QueueAge
 	}
-	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)
 	r.fork.Release, r.fork.Home = r.Writer, r.Home
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {

@@ -142,7 +142,7 @@ func TestGateSkipsAttemptsThatAreNotNeeded(t *testing.T) {
 		b.start("gone", gated("", steps(3, 0, ""))...)
 		b.start("held", gated("", steps(1, 0, ""))...)
 		b.start("a", gated("", steps(1, 0, ""))...)
-		b.must(b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: ref("gone")}))
+		b.terminate(ref("gone"))
 		b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("held")}))
 		b.pass(2 * time.Second)
 		b.grant("", rank{0, "late"}, 1, "")

@@ -36,7 +36,7 @@ func TestGateWithdrawsUnmetDemands(t *testing.T) {
 	withGateRig(t, Config{}, func(b *gateRig) {
 		b.start("a", gated("", steps(3, 0, ""))...)
 		b.takeCalls()
-		b.must(b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: ref("a")}))
+		b.terminate(ref("a"))
 		b.answer("", PermitAnswer{Rates: gateRates}, nil)
 		if calls := b.takeCalls(); len(calls) != 1 || len(calls[0].Demands) > 0 {
 			t.Errorf("sent %+v", calls)

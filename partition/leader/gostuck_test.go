@@ -8,15 +8,17 @@ import (
 )
 
 // goWorkersIn has Go workers for all names of some task hubs.
-type goWorkersIn map[history.TaskHub]bool
+type goWorkersIn struct {
+	fakeWorkers
+	hubs map[history.TaskHub]bool
+}
 
-func (g goWorkersIn) Any() bool                     { return true }
-func (g goWorkersIn) Wants(w history.Work) bool     { return g[w.Hub] }
-func (g goWorkersIn) WantsInGo(w history.Work) bool { return g[w.Hub] }
+func (g goWorkersIn) Wants(w history.Work) bool     { return g.hubs[w.Hub] }
+func (g goWorkersIn) WantsInGo(w history.Work) bool { return g.hubs[w.Hub] }
 
 func TestSlowCodeOnGoWorkersStopsOnlyItsTaskHub(t *testing.T) {
 	ep := &episodes{base: &base{}, slowNames: make(map[string]*slowJobs)}
-	ep.cfg.Workers, ep.cfg.Limits.Episodes = goWorkersIn{"hangs": true, "other": true}, 1
+	ep.cfg.Workers, ep.cfg.Limits.Episodes = goWorkersIn{hubs: map[history.TaskHub]bool{"hangs": true, "other": true}}, 1
 	in := func(hub history.TaskHub) *loadedInstance {
 		return &loadedInstance{ref: InstanceRef{hub, "i"}, addr: partition.Address{Hub: hub, ID: "i"}, record: &partition.Record{Name: "order"}}
 	}

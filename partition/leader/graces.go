@@ -59,7 +59,7 @@ func (g grace) activity() AttemptID {
 // watch watches a timer if it is a grace. It does no harm to watch one twice.
 func (ts *timers) watch(t partition.Timer) {
 	gs := &ts.graces
-	if t.Step == nil || t.Step.Local || ts.cfg.FindFunctions == nil && ts.cfg.TraceFunctions == nil || gs.bytes >= maxGraceBytes {
+	if t.Step == nil || t.Step.Local || ts.cfg.TraceFunctions == nil || gs.bytes >= maxGraceBytes {
 		return
 	}
 	gs.add(grace{Timer: t})
@@ -97,19 +97,8 @@ func (ts *timers) askForFunctions() error {
 		ids[i] = gs.line[i].activity()
 	}
 	gs.asking = true
-	done := func(traces []FunctionTrace) {
+	ts.cfg.TraceFunctions(ids, func(traces []FunctionTrace) {
 		_ = ts.inputs.push(foundFunctions(traces), internalInputs) // or the loop has ended
-	}
-	if ts.cfg.TraceFunctions != nil {
-		ts.cfg.TraceFunctions(ids, done)
-		return nil
-	}
-	ts.cfg.FindFunctions(ids, func(runs []bool) {
-		traces := make([]FunctionTrace, len(runs))
-		for i := range runs {
-			traces[i].Runs = runs[i]
-		}
-		done(traces)
 	})
 	return nil
 }

@@ -16,7 +16,7 @@ type HistoryRequest struct {
 	FromEpisode int64
 	// Outline says that the caller needs no payloads. The leader may leave them out.
 	Outline bool `msgpack:",omitempty"`
-	// Stored is like Outline, and also asks for [HistoryPage].Stored. It needs format level 5.
+	// Stored is like Outline, and also asks for [HistoryPage].Stored.
 	Stored bool `msgpack:",omitempty"`
 	// Earlier allows that Execution is one of [Instance].Earlier.
 	Earlier bool `msgpack:",omitempty"`

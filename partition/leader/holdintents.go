@@ -2,31 +2,14 @@ package leader
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
-
-	"github.com/reprise-run/reprise/history"
 )
 
 // An intent is committed before a node has its attempt; see atmostonce.go. If the leadership ends in between,
 // the next leader must fail an activity that has never begun. A planned change of the leader avoids that.
 
-// intentHolds says whether new intents may be recorded. Any goroutine may use it.
-type intentHolds struct {
-	count  atomic.Int32
-	needed atomic.Bool // this leader has activities that run at most once
-}
-
-// allow reports whether the loop may record an intent now.
-func (h *intentHolds) allow() bool {
-	h.needed.Store(true)
-	return h.count.Load() == 0
-}
-
 // handsOver reports whether no attempt may begin, and all that wait need their notes; see notbegun.go.
-func (ac *activities) handsOver() bool {
-	return ac.intentHolds.count.Load() > 0 && ac.cfg.atLevel(history.EffectsLevel)
-}
+func (ac *activities) handsOver() bool { return ac.holds.Load() > 0 }
 
 const (
 	// settleTimeout bounds the wait for intents. A slow log or a silent node must not keep a bad leader in place.
@@ -34,19 +17,18 @@ const (
 	settlePause   = 2 * time.Millisecond
 )
 
-// HoldAtMostOnce begins no attempt of an activity that runs at most once, until release is called. It waits a
-// moment until each such attempt either runs on a node, or is recorded as not begun. Call it before a planned
-// end of the leadership. From [history.EffectsLevel] on, it does the same for all other activities.
-func (l *Leader) HoldAtMostOnce(ctx context.Context) (release func()) {
-	holds := &l.loop.activities.intentHolds
-	holds.count.Add(1)
+// HoldAttempts begins no attempt of an activity until release is called. It waits a moment until each attempt either
+// runs on a node, or is recorded as not begun. Call it before a planned end of the leadership.
+func (l *Leader) HoldAttempts(ctx context.Context) (release func()) {
+	holds := &l.loop.activities.holds
+	holds.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	for (holds.needed.Load() || l.loop.cfg.atLevel(history.EffectsLevel)) && l.hasOpenIntents(ctx) {
+	for l.hasOpenIntents(ctx) {
 		time.Sleep(settlePause) // no input tells the loop that a node has taken an attempt
 	}
 	return func() {
-		holds.count.Add(-1)
+		holds.Add(-1)
 		l.CapacityFreed()
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// indexer turns the index of tags and parents on when the format level allows it, and then adds the instances that
-// exist already. It neither loads nor changes them. Each entry says how many slots are done, so the next leader goes
-// on from there.
+// indexer turns the index of tags and parents on in a partition that an older release has written, and adds the
+// instances that exist already. It neither loads nor changes them. Each entry says how many slots are done, so the
+// next leader goes on from there.
 type indexer struct {
 	*base
 	next   []byte        // the next record; nil: the first one of the next slot
@@ -22,22 +22,17 @@ const (
 	minBackfillPause = 10 * time.Millisecond
 )
 
-// recover takes over from the leader before. That one may have known of a higher format level than this node does yet.
+// recover takes over from the leader before.
 func (ix *indexer) recover(meta partition.Meta, empty bool) {
 	ix.state.indexing, ix.indexedSlots = meta.Indexing, meta.IndexedSlots
-	if empty && ix.mayIndex() {
+	if empty {
 		ix.state.indexing, ix.indexedSlots = true, history.Slots
 	}
 }
 
-func (ix *indexer) mayIndex() bool { return ix.listed && ix.cfg.atLevel(history.EffectsLevel) }
-
 func (ix *indexer) due() time.Duration {
-	switch {
-	case ix.indexedSlots == history.Slots:
+	if ix.indexedSlots == history.Slots || !ix.listed { // the [lister] comes first
 		return never
-	case !ix.mayIndex():
-		return ix.uptime + settleEvery
 	}
 	return ix.nextAt
 }

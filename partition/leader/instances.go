@@ -81,9 +81,8 @@ type loadedInstance struct {
 	unstoredSince time.Duration
 	// unstoredBytes is the payload that has come since messages were last stored or recorded.
 	unstoredBytes int
-	// bufferedBytes is [history.Episode].BufferedBytes of the last turn.
-	bufferedBytes int64
-	scanned       inboxScan
+	// scanned spares [instances.inboxExceeds] a read.
+	scanned inboxScan
 	// counted is its part of the memory of all loaded instances.
 	counted int
 	// maxMessages limits the next turn, because one with more messages was too large for an

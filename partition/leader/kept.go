@@ -19,7 +19,7 @@ func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.
 	changes := ep.state.Changes(addr.KeptRange())
 	return func(context.Context) (all []history.KeptDecision, err error) {
 		err = ep.readers.state.readSnapshot(func(s partition.Reader) error {
-			all, err = partition.ReadKeptWith(changed{s, changes}, addr, guard)
+			all, err = partition.ReadKept(changed{s, changes}, addr, guard)
 			return err
 		})
 		if err != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,17 +65,6 @@ func (b *queueRig) changeLimiter(c history.LimiterChange) error {
 	return b.leader.ChangeLimiter(b.t.Context(), ChangeLimiterRequest{Hub: "default", Change: c})
 }
 
-// askOwner asks for one permit for a key. The channel gets the error of the answer.
-func (b *queueRig) askOwner(key string) <-chan error {
-	done := make(chan error, 1)
-	call := PermitCall{
-		Hub: "default", Limiter: "provider", Key: key, From: 1, Epoch: 1, Number: 1,
-		Rates: perSecond(1), Declared: time.Unix(1, 0), Demands: []PermitDemand{{Costs: []int64{1}}},
-	}
-	b.leader.AskPermits(call, func(_ PermitAnswer, err error) { done <- err })
-	return done
-}
-
 func TestOnlySettingCreatesALimiter(t *testing.T) {
 	withQueueRig(t, Config{}, func(b *queueRig) {
 		for _, c := range []history.LimiterChange{{Hold: true}, {Open: true}, {Reset: true}, {Delete: true}} {
@@ -120,23 +108,6 @@ func TestKeysOfALimiterComeInPages(t *testing.T) {
 				b.t.Errorf("Max %d: the pages have %q", most, got)
 			}
 		}
-	})
-}
-
-func TestLimitersNeedTheFormatLevel(t *testing.T) {
-	var upgraded atomic.Bool
-	withQueueRig(t, Config{FlowControl: upgraded.Load}, func(b *queueRig) {
-		for _, err := range []error{<-b.askOwner(""), b.changeLimiter(history.LimiterChange{})} {
-			if !errors.Is(err, errNoLimiters) {
-				b.t.Errorf("before the upgrade: %v", err)
-			}
-		}
-		if all, err := b.leader.Limiters(b.t.Context(), LimitersRequest{Hub: "default"}); err != nil || len(all) > 0 {
-			b.t.Errorf("before the upgrade, the partition has %+v, %v", all, err)
-		}
-		upgraded.Store(true)
-		b.must(<-b.askOwner(""))
-		b.must(b.changeLimiter(history.LimiterChange{Hold: true}))
 	})
 }
 

@@ -42,9 +42,6 @@ type limiterKey struct {
 // maxLimiterBytes bounds the keys in memory. Above half of it, the owner forgets callers between their calls.
 const maxLimiterBytes = 32 << 20
 
-// errNoLimiters: some nodes could not read the rows.
-var errNoLimiters = errors.New("limiters need format level 5 on all nodes")
-
 // AskPermits takes a call for a limiter that this partition owns. It behaves as [Permits].Ask says.
 func (l *Leader) AskPermits(call PermitCall, done func(PermitAnswer, error)) {
 	if err := call.validate(); err != nil {
@@ -118,10 +115,7 @@ func (q *permitAsk) handle(l *loop) error {
 
 // refuse returns why no rows of limiters may be written for a task hub, or nil.
 func (ls *limiters) refuse(hub history.TaskHub) error {
-	switch {
-	case !ls.cfg.flowControl():
-		return errNoLimiters
-	case ls.cfg.Hub(hub).Deleted:
+	if ls.cfg.Hub(hub).Deleted {
 		return fmt.Errorf("%w: task hub %q is being deleted", ErrInvalid, hub)
 	}
 	return nil
@@ -134,11 +128,8 @@ func (ls *limiters) take(q *permitAsk) error {
 	if err != nil {
 		return err
 	}
-	version, declare := lim.Version, lim.Declare
-	if ls.cfg.atLevel(history.EffectsLevel) {
-		declare = lim.DeclareInOrder
-	}
-	if declare(q.Rates, q.Declared, ls.now) {
+	version := lim.Version
+	if lim.Declare(q.Rates, q.Declared, ls.now) {
 		partition.WriteLimiter(&ls.state, a, lim)
 	}
 	if lim.Version == 0 {

@@ -30,8 +30,6 @@ const settleEvery = partition.SettledAfter / 2
 
 func (ls *lister) due() time.Duration {
 	switch {
-	case !ls.cfg.Lists():
-		return ls.uptime + settleEvery
 	case !ls.listed || ls.looks():
 		return atOnce
 	case !ls.state.Moving:
@@ -46,8 +44,6 @@ func (ls *lister) looks() bool { return len(ls.lists) > 0 || ls.counts != nil }
 // step lists a page of instances.
 func (ls *lister) step() error {
 	switch {
-	case !ls.cfg.Lists():
-		return nil
 	case !ls.listed:
 		return ls.addOld()
 	case len(ls.lists) > 0:

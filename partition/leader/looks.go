@@ -189,7 +189,7 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note)
 	}
 	var found []*message
 	reach, more := in.reachOfLook(now), false
-	if in.record.Edition >= 2 {
+	if in.record.TracksMessages() {
 		reach, more = in.reachInOrder(reach)
 	}
 	rest := slices.DeleteFunc(in.messages, func(m *message) bool {

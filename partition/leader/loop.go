@@ -254,7 +254,7 @@ func (l *loop) recover() error {
 	}
 	l.clock = partition.NewClock(meta.Clock)
 	l.cut = meta.Cut
-	l.listed = meta.Listed || value == nil && l.cfg.Lists()
+	l.listed = meta.Listed || value == nil
 	l.indexer.recover(meta, value == nil)
 	switch {
 	case meta.Counts != nil:

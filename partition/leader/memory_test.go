@@ -191,26 +191,24 @@ func TestWhatDoesNotFitIsParked(t *testing.T) {
 }
 
 func TestBytesOfUntakenEvents(t *testing.T) {
-	for _, recorded := range []bool{true, false} {
-		n := newSmallNode(t, "deaf", "suspended")
-		n.code.deaf, n.loop.cfg.CountBuffered = true, func() bool { return recorded }
-		n.loop.cfg.Limits.UntakenBytes, n.loop.cfg.Limits.FullBytes = 10_000, 20_000
-		n.must(n.do("suspended", &SuspendRequest{}))
-		for _, id := range []string{"deaf", "suspended"} {
-			n.must(n.raise(id, "data", 5000))
-			n.must(n.raise(id, "data", 5000))
-			n.expect("a third event is refused", errors.Is(n.raise(id, "data", 5000), ErrFull), true)
-			n.must(n.raise(id, "small", 10))
+	n := newSmallNode(t, "deaf", "suspended")
+	n.code.deaf = true
+	n.loop.cfg.Limits.UntakenBytes, n.loop.cfg.Limits.FullBytes = 10_000, 20_000
+	n.must(n.do("suspended", &SuspendRequest{}))
+	for _, id := range []string{"deaf", "suspended"} {
+		n.must(n.raise(id, "data", 5000))
+		n.must(n.raise(id, "data", 5000))
+		n.expect("a third event is refused", errors.Is(n.raise(id, "data", 5000), ErrFull), true)
+		n.must(n.raise(id, "small", 10))
 
-			var states []string
-			for range 3 {
-				sent := &partition.OutboxMessage{Hub: ref(id).Hub, To: ref(id).ID, Event: newMessage(n.now, &history.EventRaised{Name: "data", Input: make(history.Payload, 5000)}).Event}
-				n.must(n.loop.delivery.deliver(sent, &message{}))
-				n.settle()
-				states = append(states, n.state(id))
-			}
-			n.expect("the event of an orchestration that ends "+id, slices.Index(states, "Failed"), 2)
+		var states []string
+		for range 3 {
+			sent := &partition.OutboxMessage{Hub: ref(id).Hub, To: ref(id).ID, Event: newMessage(n.now, &history.EventRaised{Name: "data", Input: make(history.Payload, 5000)}).Event}
+			n.must(n.loop.delivery.deliver(sent, &message{}))
+			n.settle()
+			states = append(states, n.state(id))
 		}
+		n.expect("the event of an orchestration that ends "+id, slices.Index(states, "Failed"), 2)
 	}
 }
 

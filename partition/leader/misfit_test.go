@@ -190,7 +190,7 @@ func leadWith(t *testing.T, rows []storedRow) (ended string) {
 	s.answerActivities(10)
 	read()
 	for _, w := range crashScenario {
-		check(nil, s.leader.Terminate(ctx, TerminateRequest{Instance: ref(w.id), Recurse: true}))
+		check(s.leader.Terminate(ctx, TerminateRequest{Instance: ref(w.id), Recurse: true}))
 		check(s.leader.Purge(ctx, PurgeRequest{Instance: ref(w.id)}))
 	}
 	if _, rest, found := strings.Cut(s.take(), "the leader ended: "); found {

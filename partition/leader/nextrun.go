@@ -16,7 +16,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 		dl.noteMismatch(in, started.Name)
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
 			note := history.Note{With: started}
-			if !started.Deadline.IsZero() && dl.cfg.atLevel(history.EditionLevel) {
+			if !started.Deadline.IsZero() {
 				note.Timeout = started.Deadline.Sub(dl.now)
 			}
 			m.Event.Extra = note.Extra()
@@ -36,7 +36,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 }
 
 // deliverOrKeep delivers an event that has come with a start. A failed run keeps it as untaken, for its rewind. After
-// another end, it is dropped like any event; before edition 2 it is untaken then, too.
+// another end, it is dropped like any event. If nobody keeps it as dropped, it is untaken then, too.
 func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
 	if status := in.record.Status; !status.Ended() || status != history.Failed && keepsDropped(in, sent) {
 		return dl.deliverOrDrop(in, sent, m)
@@ -50,11 +50,11 @@ func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMess
 }
 
 // startNote returns the note with which the message of a request can move on from an open run, or nil.
-func (q *request) startNote(l *loop, in *loadedInstance) []byte {
-	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace || !l.cfg.atLevel(history.EditionLevel) {
+func (q *request) startNote(in *loadedInstance) []byte {
+	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace {
 		return nil
 	}
-	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && in.record.Edition < 2 || !in.record.IsRunOf(q.orStart.start.Name) {
+	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && !in.record.TracksMessages() || !in.record.IsRunOf(q.orStart.start.Name) {
 		return nil
 	}
 	return history.Note{With: q.orStart.start.started(), Timeout: q.orStart.start.Timeout}.Extra()
@@ -93,7 +93,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 	if err != nil {
 		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 	}
-	start, edition2 := newMessage(dl.now, started), in.record.Edition >= 2
+	start, tracks := newMessage(dl.now, started), in.record.TracksMessages()
 	started.ReplacesEnded, start.passed = true, true
 	if err := dl.deliverStart(in, started, start); err != nil {
 		return err
@@ -106,13 +106,13 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 			if err != nil {
 				return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 			}
-			note.Moved = edition2 && !update
+			note.Moved = tracks && !update
 			m.Event.Extra = note.Extra()
 		}
 		if update {
 			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
 		} else {
-			err = dl.deliverOrKeep(in, &partition.OutboxMessage{KeepDropped: edition2}, m)
+			err = dl.deliverOrKeep(in, &partition.OutboxMessage{KeepDropped: tracks}, m)
 		}
 		if err != nil {
 			return err
@@ -143,15 +143,15 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *mess
 	}
 	// A request that allows the next run moves on like a stored update, whatever a lost turn has done with it.
 	movesOn := m.request != nil && m.Event.HasNote() && in.record.Status == history.Completed
-	lost, edition2 := t.MayHaveLost(m.Event) && !movesOn, in.record.Edition >= 2
-	if q := m.request; lost && q != nil && (edition2 || q.orStart == nil || q.orStart.started) {
+	lost, tracks := t.MayHaveLost(m.Event) && !movesOn, in.record.TracksMessages()
+	if q := m.request; lost && q != nil && (tracks || q.orStart == nil || q.orStart.started) {
 		ep.answers.concludeUpdate(q, q.command.(*UpdateRequest), in.record, true)
 		m.request = nil
 	}
 	if m.Number == 0 {
 		return nil
 	}
-	if lost && edition2 { // another run might repeat its effects
+	if lost && tracks { // another run might repeat its effects
 		return partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 	}
 	again, err := partition.WithdrawUpdate(&ep.state, in.addr, u, ep.now.Add(maxAheadOfClock))

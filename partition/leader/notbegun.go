@@ -108,7 +108,7 @@ func (ac *activities) kindOfWait(q *activityQueue, a *attempt) int {
 
 // noteBackOff is called before the row of a failed attempt is written. The next attempt may begin at next.
 func (ac *activities) noteBackOff(a *attempt, next time.Time) {
-	if !atMostOnce(a.row) && !a.row.MayHaveActed && ac.cfg.atLevel(history.EffectsLevel) {
+	if !atMostOnce(a.row) && !a.row.MayHaveActed {
 		a.row.WaitedIn, a.row.Waits = ac.epoch, next.Sub(ac.now) >= noteAfter[longWait] || ac.handsOver()
 	}
 }
@@ -150,7 +150,7 @@ func (ac *activities) writeNote(t taskRef) error {
 	} else if a.row, err = partition.DecodeActivity(value); err != nil {
 		return err
 	}
-	if ac.needsNote(a) && ac.cfg.atLevel(history.EffectsLevel) {
+	if ac.needsNote(a) {
 		partition.RecordWaits(&ac.state, addr, t.task, a.row, ac.epoch, true)
 	}
 	return nil
@@ -198,7 +198,7 @@ func (ac *activities) neverBegan(a *attempt) bool {
 // knowsAllOf reports whether the leader may say that a step of an instance never began. After a backup, the old
 // cluster may have gone on.
 func (b *base) knowsAllOf(in *loadedInstance) bool {
-	return b.cfg.atLevel(history.EffectsLevel) && (b.restored.AnswersSince.IsZero() || in.record.Created.After(b.restored.AnswersSince))
+	return b.restored.AnswersSince.IsZero() || in.record.Created.After(b.restored.AnswersSince)
 }
 
 // notBegunIn returns [partition.Turn].NotBegun.

@@ -7,14 +7,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// A run that exceeds a limit of events or streams fails. Before edition 2, the leader ends it without its code. From
-// then on, the leader drops what does not fit, and cancels the run, so that its sagas undo their steps. Each further
-// episode gets the failure with which it must end.
-
-// cleansUp reports whether an instance is canceled for such a limit. decided are decisions that are not recorded yet.
-func (in *loadedInstance) cleansUp(decided []history.Event) bool {
-	return cmp.Or(in.record.Edition, history.EditionIn(decided)) >= 2
-}
+// A run that exceeds a limit of events or streams fails. If its code cleans up, the leader drops what does not fit, and
+// cancels the run, so that its sagas undo their steps. Each further episode gets the failure with which it must end.
+// The leader ends any other run without its code. See [partition.Record.CleansUp].
 
 // overrun returns the failure with which an instance must end, or nil.
 func (in *loadedInstance) overrun() *history.Failure { return cmp.Or(in.newOverrun, in.record.Overrun) }

@@ -76,16 +76,10 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 	return found, err
 }
 
-// silentWorkers is a [Workers] that knows which of them have stopped answering.
-type silentWorkers interface {
-	AnySilent(history.TaskHub) bool
-	HeldUpBySilence(work history.Work, begun bool) bool
-}
-
 // silentIn returns [partition.Surroundings].Silent.
 func (rd *readers) silentIn(hub history.TaskHub) func(partition.Address, *partition.Record) bool {
-	w, ok := rd.cfg.Workers.(silentWorkers)
-	if !ok || !w.AnySilent(hub) {
+	w := rd.cfg.Workers
+	if w == nil || !w.AnySilent(hub) {
 		return nil
 	}
 	return func(a partition.Address, r *partition.Record) bool {

@@ -142,7 +142,7 @@ const maxTried = 8
 
 // parkAs parks an instance. programs could not continue it.
 func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []string) error {
-	p = p.StoredAt(pk.cfg.formatLevel())
+	p = p.Stored()
 	before := in.record.Parked
 	stays := before.Cause == p.Cause && before.Name == p.Name && before.Version == p.Version
 	var tried []string

@@ -1,17 +1,7 @@
 package leader
 
-import "github.com/reprise-run/reprise/partition"
-
 // An instance with work keeps the payloads from which its next ones may differ. Without them, a turn reads them from
 // the state. They count in the node's pool for loaded instances, and never fill more than half of it.
-
-// payloadCache returns the cache for a turn, or nil if the turn must store its payloads whole.
-func (ep *episodes) payloadCache(in *loadedInstance) *partition.PayloadCache {
-	if ep.cfg.StoreOnce != nil && !ep.cfg.StoreOnce() {
-		return nil
-	}
-	return &in.payloads
-}
 
 // trimPayloads drops the cached payloads for which the node has no room.
 func (is *instances) trimPayloads(in *loadedInstance) {

@@ -28,11 +28,8 @@ func (ls *lanes) lastTicket(hub history.TaskHub, queue string) uint64 {
 func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 	switch b := m.Event.Body.(type) {
 	case *history.QueueMessage:
-		b.Ordered = b.Ordered || b.Op.ForOwner() && ls.cfg.atLevel(history.EffectsLevel)
+		b.Ordered = b.Ordered || b.Op.ForOwner()
 	case *history.ExecutionStarted, *history.ExecutionRewound:
-		if !ls.cfg.atLevel(history.EffectsLevel) {
-			return nil
-		}
 		ask, err := partition.AskAhead(m, ls.now)
 		if ask == nil {
 			return err
@@ -125,7 +122,6 @@ func (ep *episodes) endDisplaced(in *loadedInstance, refusal *history.QueueMessa
 
 // deliverQueueMessage gives a run what the owner of its queue says. The owner gets back what nobody wants any more.
 func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueMessage, m *message) error {
-	dl.instances.tentative.noteRefusal(in.ref.Hub, body, dl.uptime)
 	if err := dl.instances.tentative.answer(in.ref, body); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func TestRepeatedStartTakesItsTicketOver(t *testing.T) {
 		m, err := partition.DecodeOutboxMessage(row)
 		s.expect("error", err, nil)
 		ask := m.Event.Body.(*history.QueueMessage)
-		fx, err := partition.ApplyQueueMessage(&s.loop.state, s.loop.queueOwners.address(m.Hub, "runs"), m.From, ask, s.now)
+		fx, err := partition.ApplyQueueMessage(nil, &s.loop.state, s.loop.queueOwners.address(m.Hub, "runs"), m.From, ask, s.now)
 		s.expect("error", err, nil)
 		answer := fx.Messages[0].Event.Body.(*history.QueueMessage)
 		s.expect("answer", answer.Op, history.QueueGrant)

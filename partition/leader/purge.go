@@ -138,14 +138,14 @@ func (an *answers) concludePurge(q *request, purged int64, err error) {
 }
 
 // refuseUntil refuses requests to an instance that were first sent up to a time, because the answers to such
-// requests were purged. Below format level 7, it refuses those of the whole slot. It also does so for a time that is
-// far ahead, because each request to the slot would have to look for a hash in all minutes until then.
+// requests were purged. For a time that is far ahead, it refuses those of the whole slot, because each request to the
+// slot would have to look for a hash in all minutes until then.
 func (an *answers) refuseUntil(a partition.Address, sent time.Time) error {
 	slot := history.SlotOf(a.Hub, a.ID)
 	if !sent.After(an.purged[slot]) {
 		return nil
 	}
-	if an.cfg.atLevel(history.EditionLevel) && !sent.After(an.now.Add(an.cfg.Limits.AnswerWindow)) {
+	if !sent.After(an.now.Add(an.cfg.Limits.AnswerWindow)) {
 		return an.hashes.Note(&an.state, a, sent)
 	}
 	an.purged[slot] = sent

@@ -124,7 +124,7 @@ func (r *purgeRig) retain(keep history.Retention, archive string) {
 }
 
 func (r *purgeRig) start(id, name string, execution history.ExecutionID) {
-	_, err := r.Start(r.t.Context(), StartRequest{Instance: ref(id), Name: name, Execution: execution, Tags: map[string]string{"run": string(execution)}})
+	_, err := r.Start(r.t.Context(), StartRequest{Instance: ref(id), Name: name, Execution: execution, Reuse: DefaultReuse(), Tags: map[string]string{"run": string(execution)}})
 	r.ok(err)
 }
 

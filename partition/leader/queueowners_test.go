@@ -63,7 +63,6 @@ func TestIgnoredReleaseIsRecorded(t *testing.T) {
 func TestStartWithATimeWaitsForItsBooking(t *testing.T) {
 	for _, answerTakes := range []time.Duration{0, time.Hour} {
 		s := newOwnerStepper(t)
-		s.loop.cfg.FormatLevel = func() int { return history.EffectsLevel }
 		start := &StartRequest{Instance: InstanceRef{history.DefaultTaskHub, "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}
 		q := &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
 		s.settle(q)
@@ -87,7 +86,7 @@ func TestNewLeaderGrantsTheRest(t *testing.T) {
 		a := s.loop.queueOwners.address(history.DefaultTaskHub, fmt.Sprint("queue-", q))
 		for run := range waiters {
 			ask := &history.QueueMessage{Op: history.QueueAsk, Entry: history.QueueEntry{Queue: a.Name}}
-			_, err := partition.ApplyQueueMessage(&s.loop.state, a, history.InstanceID(fmt.Sprint("run-", run)), ask, s.now)
+			_, err := partition.ApplyQueueMessage(nil, &s.loop.state, a, history.InstanceID(fmt.Sprint("run-", run)), ask, s.now)
 			s.expect("error of an ask", err, nil)
 		}
 		s.expect("error of a proposal", s.loop.propose(), nil)

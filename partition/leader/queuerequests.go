@@ -38,9 +38,6 @@ func (l *Leader) ChangeQueue(ctx context.Context, req ChangeQueueRequest) (histo
 	if err := partition.ValidateQueueChange(req.Change); err != nil {
 		return history.QueueState{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if !l.loop.cfg.flowControl() {
-		return history.QueueState{}, fmt.Errorf("%w: not all nodes know queues yet", ErrInvalid)
-	}
 	if _, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: &req}); err != nil {
 		return history.QueueState{}, err
 	}
@@ -53,7 +50,7 @@ func (l *Leader) ChangeQueue(ctx context.Context, req ChangeQueueRequest) (histo
 
 func (r *ChangeQueueRequest) do(l *loop, q *request, _ *loadedInstance) error {
 	a := l.queueOwners.address(r.Hub, r.Change.Queue)
-	effects, err := partition.ChangeQueueAt(l.cfg.formatLevel(), &l.state, a, r.Change, l.now)
+	effects, err := partition.ChangeQueue(&l.state, a, r.Change, l.now)
 	switch {
 	case errors.Is(err, partition.ErrQueueUnknown):
 		l.answers.conclude(q, StartAnswer{}, unknownQueueError(a.Name))

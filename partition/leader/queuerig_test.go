@@ -111,6 +111,12 @@ func (b *queueRig) start(id string, tasks ...*history.TaskScheduled) {
 }
 
 // steps returns n activities with the name "step".
+func (b *queueRig) terminate(in InstanceRef) {
+	b.t.Helper()
+	_, err := b.leader.Terminate(b.t.Context(), TerminateRequest{Instance: in})
+	b.must(err)
+}
+
 func steps(n int, priority int32, key string) (all []*history.TaskScheduled) {
 	for range n {
 		all = append(all, &history.TaskScheduled{Name: "step", Options: &history.TaskOptions{Priority: priority, FairnessKey: key}})

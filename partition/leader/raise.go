@@ -67,7 +67,7 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: errEncryptedForWorker}
 		return nil
 	}
-	note := q.startNote(l, in)
+	note := q.startNote(in)
 	if err := l.instances.refuseMessage(in, history.Untaken{Name: r.Name, Bytes: len(r.Data) + len(note)}); err != nil {
 		q.done <- outcome{err: err}
 		return nil

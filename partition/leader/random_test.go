@@ -162,7 +162,7 @@ func (g *gambler) step() {
 	case 3:
 		req := TerminateRequest{Instance: ref(fmt.Sprint("icd"[g.rng.IntN(3):][:1], g.rng.IntN(6))), Reason: history.Payload("dice"), Recurse: g.rng.IntN(2) == 0}
 		l := g.s.leader
-		go func() { _ = l.Terminate(context.Background(), req) }()
+		go func() { _, _ = l.Terminate(context.Background(), req) }()
 	case 4, 5, 6, 7:
 		g.complete()
 	case 8:
@@ -254,6 +254,8 @@ func (g *gambler) start() {
 		for st := history.Running; st <= history.Suspended; st++ {
 			req.Reuse[st] = Replace
 		}
+	} else if g.n%8 != 0 { // the others have no policy
+		req.Reuse = DefaultReuse()
 	}
 	if g.rng.IntN(2) == 0 {
 		req.Identity = RequestIdentity{ID: fmt.Sprint("r", g.n), Sent: time.Now().Add(time.Duration(g.s.skew.Load()))}

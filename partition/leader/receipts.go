@@ -12,7 +12,7 @@ import (
 const maxAheadOfClock = 24 * time.Hour
 
 // OfMessage returns the identity for an event, an update or a signal to which its sender has given an ID. All its copies
-// have the same receipt. For an update, that needs format level 6.
+// have the same receipt.
 func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (RequestIdentity, error) {
 	if err := history.ValidateMessageID(id); err != nil {
 		return who, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -35,11 +35,6 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 			break
 		}
 		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", ErrInvalid)}
-		return true, nil
-	}
-	if !l.cfg.flowControl() {
-		// The node that took the request has learned of the upgrade first. The sender must not give up.
-		q.done <- outcome{err: overloaded("the leader has not learned of the new format level yet", 0)}
 		return true, nil
 	}
 	sent, since, until := q.identity.Sent, l.now.Add(-history.ReceiptAge), l.now.Add(maxAheadOfClock)
@@ -92,5 +87,5 @@ func (an *answers) remember(q *request, answer partition.Answer) {
 		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, partition.Receipt{Sent: q.identity.Sent, Answer: answer})
 		return
 	}
-	partition.SetAnswer(&an.state, an.addressOf(q), an.keyForm(), q.identity.ID, q.identity.Sent, answer)
+	partition.SetAnswer(&an.state, an.addressOf(q), partition.ByMinute, q.identity.ID, q.identity.Sent, answer)
 }

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -24,7 +23,7 @@ func (b *base) noteRanBy(in *loadedInstance, release string) {
 // noteReleaseOfResult notes the release of an attempt. One whose result is not wanted any more counts, too: it may
 // have acted, or have been too slow.
 func (l *loop) noteReleaseOfResult(in *loadedInstance, r *result) {
-	if r.Release == "" || in.record == nil || in.fresh || l.freeze.Stage == freeze.Frozen || !l.cfg.atLevel(history.EditionLevel) {
+	if r.Release == "" || in.record == nil || in.fresh || l.freeze.Stage == freeze.Frozen {
 		return
 	}
 	if a := in.attempts[r.Attempt.TaskID]; a != nil && a.id == r.Attempt {

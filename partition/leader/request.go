@@ -37,7 +37,7 @@ type RequestIdentity struct {
 	ID   string
 	Sent time.Time // when the caller first sent it
 	// Receipt makes the leader remember the answer for [history.ReceiptAge], also after a purge. Only starts, events,
-	// signals and messages with an ID can have it, and only when all nodes know receipts.
+	// signals and messages with an ID can have it.
 	Receipt bool `msgpack:",omitempty"`
 	// Direct is set if the receipt is only for a message ID: the sender waits for the answer, unlike that of an outbox.
 	Direct bool `msgpack:",omitempty"`

@@ -57,8 +57,8 @@ func (r *StartRequest) restart(rec *partition.Record, started *history.Execution
 }
 
 // noteRestart tells a new run which ones came before it, if the start is a restart.
-func (r *StartRequest) noteRestart(l *loop, in *loadedInstance) {
-	if old := in.replaced; old != nil && r.Replaces != "" && l.cfg.atLevel(history.EffectsLevel) {
+func (r *StartRequest) noteRestart(in *loadedInstance) {
+	if old := in.replaced; old != nil && r.Replaces != "" {
 		in.record.Restarts = history.RestartedRun{First: old.StartedAs(), Last: old.Execution, Created: old.Created}.After(old.Restarts)
 		in.record.InheritChecks(old)
 	}

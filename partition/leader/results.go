@@ -96,11 +96,7 @@ func (r *result) answerWhenWritten(a *attempt) func(error) {
 // finishAttempt is like finish for an outcome that is the attempt's own. So a success keeps what it has written.
 func (ac *activities) finishAttempt(a *attempt, m *message) error {
 	if _, ok := m.Event.Body.(*history.TaskCompleted); ok && a.row.HasWriter() {
-		if ac.cfg.atLevel(history.EffectsLevel) {
-			m.Event.Extra = a.row.ResultNote(a.id.Fence)
-		} else {
-			m.Succeeded = new(a.id.Fence)
-		}
+		m.Event.Extra = a.row.ResultNote(a.id.Fence)
 	}
 	if err := ac.finish(a, m); err != nil || a.instance.record.Streams.Open <= partition.MaxOpenWriters {
 		return err
@@ -151,7 +147,7 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	}
 	ac.endIfFailed(ac.retract(a))
 	ac.noteFailed(a, f, next)
-	if f.RetryAfter() == 0 && ac.cfg.atLevel(history.EditionLevel) {
+	if f.RetryAfter() == 0 {
 		a.row.Failures++
 	}
 	if waitsForKey {
@@ -191,14 +187,12 @@ func (ac *activities) finish(a *attempt, m *message) error {
 		if a.instance.record.Worker != nil && atMostOnce(a.row) && !neverBegan && f.OutcomeUnclear() {
 			f.NonRetriable = true // or the retry policy of the SDK would repeat it
 		}
-		if ac.cfg.Lists() { // older nodes cannot read it
-			scheduled, err := ac.scheduledOf(a)
-			if err != nil {
-				return err
-			}
-			f.Activity = &history.FailedActivity{
-				Instance: a.instance.ref.ID, TaskID: a.id.TaskID, Name: a.row.Name, Attempts: scheduled.Earlier + int32(a.row.Attempt),
-			}
+		scheduled, err := ac.scheduledOf(a)
+		if err != nil {
+			return err
+		}
+		f.Activity = &history.FailedActivity{
+			Instance: a.instance.ref.ID, TaskID: a.id.TaskID, Name: a.row.Name, Attempts: scheduled.Earlier + int32(a.row.Attempt),
 		}
 		failed.Failure = &f
 	}

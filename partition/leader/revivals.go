@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// revivals gives each run with [partition.Record].Quiet an extra turn when the workers of its task hub have changed, in
-// edition 2. A new leader cannot know whether they have, so it does the same. These runs got stuck before their task
-// hub parked code that does not fit. They get their turns one at a time, and nothing is written unless the code fits.
+// revivals gives each run with [partition.Record].Quiet an extra turn when the workers of its task hub have changed. A
+// new leader cannot know whether they have, so it does the same. These runs got stuck under an older release, which did
+// not park code that does not fit. They get their turns one at a time, and nothing is written unless the code fits.
 type revivals struct {
 	*base
 	instances *instances
@@ -35,11 +35,6 @@ type quietSweep struct {
 	from    []byte        // nil: it has not begun
 }
 
-// sdkWorkers is a [Workers] that lists the IDs of the workers of Microsoft's SDKs, in a stable order.
-type sdkWorkers interface {
-	OfSDKs() map[history.TaskHub][]string
-}
-
 const (
 	// revivalDelay lets the [lister] find the runs whose turn came just before the change.
 	revivalDelay = 2 * partition.SettledAfter
@@ -47,16 +42,14 @@ const (
 	revivalPause, longestRevivalPause = 100 * time.Millisecond, 10 * time.Second
 )
 
-// plan plans a sweep of each task hub whose workers or edition have changed. A task hub has at most two sweeps. The
+// plan plans a sweep of each task hub whose workers have changed. A task hub has at most two sweeps. The
 // older one goes on, so that frequent changes do not keep it from its end. The other one begins again with the newest runs.
 func (rv *revivals) plan() {
-	listed, ok := rv.cfg.Workers.(sdkWorkers)
-	if !ok {
+	if rv.cfg.Workers == nil {
 		return
 	}
 	before := rv.workers
-	rv.workers = listed.OfSDKs()
-	maps.DeleteFunc(rv.workers, func(hub history.TaskHub, _ []string) bool { return !rv.revives(hub) })
+	rv.workers = rv.cfg.Workers.OfSDKs()
 	rv.sweeps = slices.DeleteFunc(rv.sweeps, func(s *quietSweep) bool { return rv.workers[s.hub] == nil })
 	for _, hub := range slices.Sorted(maps.Keys(rv.workers)) {
 		if slices.Equal(before[hub], rv.workers[hub]) {
@@ -71,10 +64,6 @@ func (rv *revivals) plan() {
 		rv.sweeps = slices.DeleteFunc(rv.sweeps, func(s *quietSweep) bool { return s.hub == hub && s != oldest })
 		rv.sweeps = append(rv.sweeps, &quietSweep{hub: hub, changed: rv.now, begins: rv.uptime + revivalDelay})
 	}
-}
-
-func (b *base) revives(hub history.TaskHub) bool {
-	return b.cfg.Hub(hub).Edition >= 2
 }
 
 func (rv *revivals) due() time.Duration {

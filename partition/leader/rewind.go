@@ -22,7 +22,7 @@ type RewindRequest struct {
 	Undone history.Undone `msgpack:",omitempty"`
 	// Found is set by the node that takes the request.
 	Found *RewindFindings `msgpack:",omitempty"`
-	// Guard needs [history.EditionLevel]. An instance that still claims its steps gets its decisions.
+	// Guard has the decisions of the operator; nil: none. An instance that still claims its steps gets them, too.
 	Guard *history.Guard `msgpack:",omitempty"`
 }
 
@@ -31,7 +31,7 @@ type RewindFindings struct {
 	Execution history.ExecutionID // that was looked at
 	Notes     history.Notes       // those that its history lacks
 	Refusal   string              // because of another instance, or of its queue
-	// Scheduled says that the schedule of the run must hear of the rewind. It needs [history.EditionLevel].
+	// Scheduled says that the schedule of the run must hear of the rewind.
 	Scheduled bool `msgpack:",omitempty"`
 }
 
@@ -103,11 +103,7 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 		*rewindMemory
 	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, in.record.Bytes)}
 	defer s.give()
-	o.Guard = hubGuard(ep.cfg.Hub(in.ref.Hub), in.record, o.Guard)
-	if o.Form = ep.rewindForm(); o.Guard != nil { // its sender has seen the level, perhaps before this node
-		o.Form = partition.WithUpdates
-	}
-	fx, err := partition.RewindWith(o, s, in.addr, in.record, ep.now)
+	fx, err := partition.Rewind(s, in.addr, in.record, o, ep.now)
 	if err != nil {
 		return err
 	}
@@ -155,21 +151,6 @@ func (m *rewindMemory) Reserve(bytes int) (partition.Reader, error) {
 
 func (m *rewindMemory) give() { m.budget.Replays.Give(m.held) }
 
-// rewindForm returns the newest form that all nodes can read.
-func (ep *episodes) rewindForm() partition.RewindForm {
-	switch {
-	case !ep.cfg.KeepChildIDs():
-		return partition.NoChildIDs
-	case ep.cfg.WholeInputs != nil && !ep.cfg.WholeInputs():
-		return partition.HashedInputs
-	case ep.cfg.atLevel(history.EditionLevel):
-		return partition.WithUpdates
-	case ep.cfg.atLevel(history.EffectsLevel):
-		return partition.WithNotes
-	}
-	return partition.WholeInputs
-}
-
 // runOn begins again what an instance waits for, and lets its code run.
 func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
 	for _, task := range fx.Tasks {
@@ -206,7 +187,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if in.record.WasUnclear && note.Unclear != in.record.StartedAs() { // a retry has replaced that run
 		in.record.FollowsUnclear = true
 	}
-	in.record.AdoptedInFirst = in.record.Version == "" && in.record.InFirstExecution() && dl.cfg.atLevel(history.EffectsLevel)
+	in.record.AdoptedInFirst = in.record.Version == "" && in.record.InFirstExecution()
 	if err := partition.Adopt(&dl.state, in.addr, in.record, rewound.Start); err != nil {
 		return err
 	}

@@ -9,6 +9,12 @@ import (
 
 func (s *story) rewind(c storyCommand) {
 	req := RewindRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: c.opt("reason"), Identity: s.identity(c.t, c.opt)}
+	if from := c.opt("from"); from != "" {
+		req.Guard = &history.Guard{From: from}
+	}
+	if step := c.opt("ignore"); step != "" {
+		req.Guard = req.Guard.With(history.Decision{Choice: history.Ignore, Step: step})
+	}
 	go func() { s.heard("rewound %s: %v", req.Instance.ID, s.leader.Rewind(context.Background(), req)) }()
 }
 

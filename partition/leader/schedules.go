@@ -53,7 +53,7 @@ func (r *retention) spareLastResults(key endedKey, page *endedPage) error {
 			return err
 		}
 		if name, ok := rec.Schedule(); ok {
-			runs[i] = contract.CompletedRun{ID: e.ID, Schedule: name, Time: schedule.TimeOf(e.ID, rec.Tags), Edition: rec.Edition}
+			runs[i] = contract.CompletedRun{ID: e.ID, Schedule: name, Time: schedule.TimeOf(e.ID, rec.Tags)}
 		}
 		return nil
 	})

@@ -9,8 +9,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// SendRequest sends an event or an update to the open run of an instance, or else to a new one. It needs format
-// level 6.
+// SendRequest sends an event or an update to the open run of an instance, or else to a new one.
 type SendRequest struct {
 	// Start also has the instance, the trace and the identity of the message. Its policy may only replace an
 	// instance that has ended. Nil replaces none.

@@ -20,7 +20,7 @@ type SignalRequest struct {
 	history.Trace
 	Identity RequestIdentity
 	// OnlyRepeat sends nothing. The request gets the answer of an earlier one with its identity, or
-	// [ErrNotFound]. Nodes that do not know schedules ignore this field.
+	// [ErrNotFound].
 	OnlyRepeat bool `msgpack:",omitempty"`
 }
 

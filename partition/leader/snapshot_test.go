@@ -61,13 +61,14 @@ func TestInstanceIsReadConsistently(t *testing.T) {
 	}
 }
 
-// batchStore writes rows straight to a batch.
+// batchStore writes rows straight to a batch. It keeps no tallies.
 type batchStore struct {
 	partition.Store
 	batch *pebble.Batch
 }
 
 func (s batchStore) Set(key, value []byte)        { _ = s.batch.Set(key, value, nil) } // fails only with an index
+func (s batchStore) AddSize([]byte, int64)        {}
 func (s batchStore) WriteAhead(key, value []byte) { s.Set(key, value) }
 func (s batchStore) Delete(key []byte)            { _ = s.batch.Delete(key, nil) } // likewise
 

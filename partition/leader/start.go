@@ -22,7 +22,7 @@ type StartRequest struct {
 	// Timeout is how long after its start the orchestration is canceled if it has not ended. 0:
 	// never.
 	Timeout time.Duration
-	Reuse   ReusePolicy // nil: [DefaultReuse], unless the task hub has edition 2
+	Reuse   ReusePolicy // nil refuses each existing instance
 	Tags    map[string]string
 	history.Trace
 	Identity RequestIdentity
@@ -36,7 +36,7 @@ type StartRequest struct {
 	// Prepared is [history.QueueMessage].Prepared.
 	Prepared int64 `msgpack:",omitempty"`
 	// SameOrchestrator refuses the start with [ErrOtherOrchestrator] if the ID belongs to an instance with another
-	// name, whatever Reuse says. It needs [history.EditionLevel].
+	// name, whatever Reuse says.
 	SameOrchestrator bool `msgpack:",omitempty"`
 	// Scheduled is nil unless this restarts a run of a schedule.
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
@@ -65,7 +65,7 @@ const (
 type ReusePolicy map[history.Status]ReuseAction
 
 // DefaultReuse replaces an instance that has ended, and refuses to replace one that has not. It is
-// the rule of the Durable Task protocol. Our own client always sends a policy.
+// the policy of a restart, and of a start that asks to replace an ended run.
 func DefaultReuse() ReusePolicy {
 	return ReusePolicy{history.Completed: Replace, history.Failed: Replace, history.Canceled: Replace, history.Terminated: Replace}
 }
@@ -89,11 +89,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 			l.answers.conclude(q, StartAnswer{r.Execution, true}, nil)
 			return nil
 		}
-		reuse := r.Reuse
-		if reuse == nil && l.cfg.Hub(in.ref.Hub).Edition < 2 {
-			reuse = DefaultReuse()
-		}
-		switch reuse[in.record.ShownStatus()] {
+		switch r.Reuse[in.record.ShownStatus()] {
 		case KeepExisting:
 			l.answers.conclude(q, StartAnswer{in.record.StartedAs(), false}, nil)
 			return nil
@@ -135,7 +131,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if err := l.lanes.tellReopened(in, before); err != nil {
 		return err
 	}
-	r.noteRestart(l, in)
+	r.noteRestart(in)
 	m := l.answers.newMessage(q, started)
 	if r.ScheduledStart.After(l.now) {
 		return l.episodes.scheduleStart(in, m)
@@ -174,9 +170,7 @@ func (is *instances) create(in *loadedInstance, started *history.ExecutionStarte
 	if p := in.record.Place; p != nil {
 		p.Ticket.Number = is.lanes.lastTicket(in.ref.Hub, p.Entry.Queue)
 	}
-	if is.cfg.Lists() {
-		in.record.Listing = partition.ToBeListed
-	}
+	in.record.Listing = partition.ToBeListed
 	if before := cmp.Or(in.replaced, in.previous); before != nil { // an entry must not delete and write the same key
 		in.record.NextMessage, in.record.Prepended = before.NextMessage, before.Prepended
 	}
@@ -189,10 +183,8 @@ func (ep *episodes) scheduleStart(in *loadedInstance, start *message) error {
 	if err := ep.instances.removeReplaced(in); err != nil {
 		return err
 	}
-	if ep.cfg.atLevel(history.EffectsLevel) {
-		if err := ep.lanes.send(partition.BookPlace(in.addr, in.record, ep.now)); err != nil {
-			return err
-		}
+	if err := ep.lanes.send(partition.BookPlace(in.addr, in.record, ep.now)); err != nil {
+		return err
 	}
 	timer, err := partition.ScheduleStart(&ep.state, in.addr, in.record, &start.InboxMessage)
 	if err != nil {

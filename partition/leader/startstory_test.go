@@ -29,6 +29,8 @@ func (s *story) startRequest(t *testing.T, id, name string, opt func(string) str
 		req.Timeout = duration(t, d)
 	}
 	switch opt("reuse") {
+	case "ended":
+		req.Reuse = DefaultReuse()
 	case "replace":
 		req.Reuse = ReusePolicy{}
 		for st := history.Running; st <= history.Suspended; st++ {

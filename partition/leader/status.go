@@ -36,8 +36,7 @@ type Instance struct {
 	Tags           map[string]string       `msgpack:",omitempty"`
 	Parent         *history.ParentInstance `msgpack:",omitempty"` // is told its end; nil: there is none
 	HistoryEvents  int64
-	// Causes say why the instance stands still. There are none if it has ended. Waiting has the text
-	// of each. Nodes of release 0.1 send only the text, and read only that.
+	// Causes say why the instance stands still. There are none if it has ended. Waiting has the text of each.
 	Causes  []history.Cause `msgpack:",omitempty"`
 	Waiting []string        `msgpack:",omitempty"`
 	// Sections are the decisions that began the critical sections which the instance has not left.
@@ -53,7 +52,7 @@ type Instance struct {
 	KeptForCheck bool `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
 	Parked string `msgpack:",omitempty"`
-	// Edition is the one that the history records; 0: none.
+	// Edition is that of [partition.Record].
 	Edition int `msgpack:",omitempty"`
 	// Restarts are the runs that restarts have replaced.
 	Restarts []history.RestartedRun `msgpack:",omitempty"`

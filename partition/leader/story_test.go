@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,12 +37,12 @@ import (
 //
 // Commands:
 //
-//	start ID NAME [version=] [input=] [request=] [age=] [reuse=] [after=] [execution=] [trace=]
+//	start ID NAME [version=] [input=] [request=] [age=] [reuse=ended|replace|keep] [after=] [execution=] [trace=]
 //	    [queue=QUEUE.KEY[.PLACES[.refuse|evict]]]
 //	execute: like start, and waits for the end
 //	terminate ID [reason=] [recurse] [request=] [age=]
 //	suspend ID, resume ID [reason=] [request=] [age=]
-//	cancel ID [reason=] [request=] [age=], rewind ID [reason=] [request=] [age=]
+//	cancel ID [reason=] [request=] [age=], rewind ID [from=STEP] [ignore=STEP] [reason=] [request=] [age=]
 //	fork ID as=ID episodes=N [bytes=N] [request=] [age=]
 //	raise ID NAME [data=] [request=] [age=] [strict]
 //	signal ID OPERATION [after=] [request=] [age=] [trace=], entity ID, entities [prefix=] [limit=]
@@ -63,7 +62,6 @@ import (
 //	bind NAME[@VERSION], unbind NAME[@VERSION], match older|strict, lack ID (a local activity),
 //	    break NAME, fail NAME, mend NAME, block NAME, unblock NAME
 //	changed [program=P]: the bindings changed, or also the program behind them
-//	level old|new: whether all nodes know queues and streams; format-level N
 //	functions run|ended: what the nodes say of lost attempts
 //	room N: the nodes take N more activities
 //	space enough|little|none: on the disks
@@ -101,32 +99,30 @@ func TestStories(t *testing.T) {
 var largeStories = []string{"entity-large-results.txt", "large-payloads.txt", "too-many-activities.txt", "updates-large.txt"}
 
 type story struct {
-	workers    Workers
-	t          *testing.T
-	db         *pebble.DB
-	log        *fakeLog
-	executor   *fakeExecutor
-	entities   *fakeEntities
-	nodes      *fakeDispatcher
-	transport  *fakeTransport
-	far        map[history.Slot]bool
-	leader     *Leader
-	stop       context.CancelFunc
-	ended      chan struct{}
-	epoch      uint64
-	begin      time.Time
-	skew       atomic.Int64 // of the wall clock, in nanoseconds
-	program    atomic.Pointer[string]
-	space      atomic.Uint32
-	quiet      atomic.Bool  // no function runs on any node
-	oldLevel   atomic.Bool  // the cluster knows no queues
-	levelsBack atomic.Int32 // how far the format level is behind the newest
-	hub        atomic.Pointer[history.HubSettings]
-	mounted    chan struct{} // closed when the archive "remote" answers
-	limits     Limits
-	maxEntry   int   // bytes; 0: any
-	streamMax  int64 // bytes; 0: the default
-	shown      shown
+	workers   Workers
+	t         *testing.T
+	db        *pebble.DB
+	log       *fakeLog
+	executor  *fakeExecutor
+	entities  *fakeEntities
+	nodes     *fakeDispatcher
+	transport *fakeTransport
+	far       map[history.Slot]bool
+	leader    *Leader
+	stop      context.CancelFunc
+	ended     chan struct{}
+	epoch     uint64
+	begin     time.Time
+	skew      atomic.Int64 // of the wall clock, in nanoseconds
+	program   atomic.Pointer[string]
+	space     atomic.Uint32
+	quiet     atomic.Bool // no function runs on any node
+	hub       atomic.Pointer[history.HubSettings]
+	mounted   chan struct{} // closed when the archive "remote" answers
+	limits    Limits
+	maxEntry  int   // bytes; 0: any
+	streamMax int64 // bytes; 0: the default
+	shown     shown
 	// oversized are instances whose turns were too large for the log. The next leader needs
 	// them.
 	oversized []*OversizedError
@@ -230,12 +226,10 @@ func (s *story) lead() {
 			return 7
 		},
 		Clock: func() time.Time { return time.Now().Add(time.Duration(s.skew.Load())) }, Limits: s.limits,
-		Space:       func() Space { return Space(s.space.Load()) },
-		FormatLevel: func() int { return history.EffectsLevel - int(s.levelsBack.Load()) },
-		Hub:         s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive, ShortestEntityStay: func() time.Duration { return s.hub.Load().Retain.Entities },
-		AskToEnd: s.askToEnd, FindFunctions: s.findFunctions,
-		FlowControl: func() bool { return !s.oldLevel.Load() },
-		Hold:        s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
+		Space: func() Space { return Space(s.space.Load()) },
+		Hub:   s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive, ShortestEntityStay: func() time.Duration { return s.hub.Load().Retain.Entities },
+		AskToEnd: s.askToEnd, TraceFunctions: s.traceFunctions,
+		Hold: s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop, s.ended = cancel, make(chan struct{})
@@ -421,14 +415,6 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 	case "space":
 		s.space.Store(uint32(slices.Index([]string{"enough", "little", "none"}, c.arg(0))))
 		time.Sleep(spacePause)
-	case "format-level":
-		level, err := strconv.Atoi(c.arg(0))
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		s.levelsBack.Store(int32(history.EffectsLevel - level))
-	case "level":
-		s.oldLevel.Store(c.arg(0) == "old")
 	case "retain":
 		s.retain(c)
 	case "mount":

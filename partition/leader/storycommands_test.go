@@ -93,7 +93,10 @@ func (s *story) takeOver(c storyCommand) {
 
 func (s *story) terminate(c storyCommand) {
 	req := TerminateRequest{Instance: ref(c.arg(0)), Run: c.run(), Reason: history.Payload(c.opt("reason")), Recurse: c.HasArg("recurse"), Strict: c.HasArg("strict"), Identity: s.identity(c.t, c.opt)}
-	go func() { s.heard("terminated %s: %v", req.Instance.ID, s.leader.Terminate(context.Background(), req)) }()
+	go func() {
+		_, err := s.leader.Terminate(context.Background(), req)
+		s.heard("terminated %s: %v", req.Instance.ID, err)
+	}()
 }
 
 func (s *story) cancel(c storyCommand) {

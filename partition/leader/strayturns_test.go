@@ -72,8 +72,8 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 			cfg := Config{
 				Executor:   x,
 				TurnRunsOn: func(InstanceRef) func() { turns.Add(1); return func() { turns.Add(-1) } },
-				FindFunctions: func(ids []AttemptID, done func([]bool)) {
-					done(slices.Repeat([]bool{turns.Load() > 0}, len(ids)))
+				TraceFunctions: func(ids []AttemptID, done func([]FunctionTrace)) {
+					done(slices.Repeat([]FunctionTrace{{Runs: turns.Load() > 0}}, len(ids)))
 				},
 			}
 			withQueueRig(t, cfg, func(b *queueRig) {
@@ -102,7 +102,7 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 					case "resume":
 						b.must(b.leader.Resume(ctx, ResumeRequest{Instance: old}))
 					case "terminate":
-						b.must(b.leader.Terminate(ctx, TerminateRequest{Instance: old}))
+						b.terminate(old)
 					case "return", "fail":
 						var end *history.ExecutionCompleted
 						if step == "fail" {
@@ -136,7 +136,7 @@ func TestChildOfAQueuedRunMayRunForAnEarlierLeader(t *testing.T) {
 func TestReleaseFromBeforeTheLeadershipTakesTheFullGrace(t *testing.T) {
 	for age, watched := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 0} {
 		ts := newStepper(t).loop.episodes.timers
-		ts.uptime, ts.cfg.FindFunctions = 2*time.Second, func([]AttemptID, func([]bool)) {}
+		ts.uptime, ts.cfg.TraceFunctions = 2*time.Second, func([]AttemptID, func([]FunctionTrace)) {}
 		timer := partition.Timer{Due: ts.now.Add(history.QueueGrace), Kind: partition.QueueTimer, Step: &history.AwaitedStep{Child: "old"}}
 		if ts.addQueueGraces([]partition.Timer{timer}, ts.now.Add(-age)); len(ts.graces.line) != watched {
 			t.Errorf("%v after the end of the run, %d graces are watched, want %d", age, len(ts.graces.line), watched)

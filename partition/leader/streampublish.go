@@ -5,8 +5,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-const belowStreams = "streams need a newer format level: upgrade all nodes of the cluster"
-
 // streamFullError says that an orchestrator has published more than its streams take.
 type streamFullError string
 
@@ -22,14 +20,11 @@ func (e streamFullError) failure() *history.Failure {
 	return &history.Failure{Type: history.FailureStreamFull, NonRetriable: true, MayHaveActed: true, Message: string(e)}
 }
 
-// whyNotPublished says why the items of an episode cannot be recorded: a *[noRoomError] below the format level, or a
-// [streamFullError]. err means that this is not known.
+// whyNotPublished returns a [streamFullError] if the items of an episode cannot be recorded. err means that this is
+// not known.
 func (ep *episodes) whyNotPublished(in *loadedInstance, published []history.Published) (why, err error) {
 	if len(published) == 0 {
 		return nil, nil
-	}
-	if !ep.cfg.flowControl() {
-		return ep.backpressure.waitForLevel(belowStreams), nil
 	}
 	reason, err := partition.WhyNotPublished(&ep.state, in.addr, in.record, published, ep.cfg.streamBytes())
 	if reason == "" {

@@ -93,7 +93,7 @@ func TestOpenWritersFitIntoOneEntry(t *testing.T) {
 		if told := s.take(); told != "pending true\nresult\n" {
 			t.Errorf("got %s", told)
 		}
-		if err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref(id)}); err != nil {
+		if _, err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref(id)}); err != nil {
 			t.Errorf("%v\n%s", err, s.take())
 		}
 		if violations := s.check(t); violations != "" {

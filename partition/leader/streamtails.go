@@ -24,7 +24,7 @@ func (ts *streamTails) get(owner partition.Owner, stream string) partition.Strea
 }
 
 // applied takes the rows of an entry, and counts them. The view must still have them.
-func (ts *streamTails) applied(v *view, e *entry, stats *Stats, meter hubMeter) error {
+func (ts *streamTails) applied(v *view, e *entry, stats *Stats, meter HubMeter) error {
 	for _, key := range e.Keys {
 		if partition.TableOf(key) != partition.TableStreamItems {
 			continue

@@ -130,9 +130,6 @@ func (sw *streamWrites) write(b *writeBatch, w Writes) (_ WriteVerdict, err erro
 		return WriteAgain, nil
 	case a == nil:
 		return WriteUnwanted, nil
-	case !sw.cfg.flowControl():
-		ac.readers.attempts.holdWrites(a.id)
-		return WriteAgain, nil
 	case w.Written.IsZero() || sw.space.now == NoSpace:
 		return WriteAgain, nil
 	}
@@ -196,7 +193,7 @@ func (ac *activities) hasUnwrittenOutcome(id AttemptID) bool {
 func (c *Config) streamBytes() int64 { return cmp.Or(c.StreamBytes, history.MaxStreamBytes) }
 
 func (ac *activities) storeWritten(a *attempt, w history.Written, closing bool) (partition.WriteOutcome, error) {
-	a.row.Resumes = a.row.Resumes || w.Progress != nil && ac.cfg.atLevel(history.EffectsLevel)
+	a.row.Resumes = a.row.Resumes || w.Progress != nil
 	return partition.WriteStreams(&ac.state, a.instance.addr, a.instance.record, partition.StreamWrites{
 		TaskID: a.id.TaskID, Activity: a.row, Fence: a.id.Fence, Written: w, Limit: ac.cfg.streamBytes(), Closing: closing,
 	})
@@ -205,9 +202,7 @@ func (ac *activities) storeWritten(a *attempt, w history.Written, closing bool) 
 // takeWritten stores the last items of an attempt. They are open until its outcome is recorded. If the attempt has
 // exceeded a limit, its result becomes that failure. If handled is set, the result is answered and must not count.
 func (ac *activities) takeWritten(a *attempt, r *result) (handled bool, err error) {
-	switch {
-	case r.Written.IsZero():
-	case ac.cfg.flowControl():
+	if !r.Written.IsZero() {
 		switch outcome, err := ac.storeWritten(a, r.Written, !r.Pending); {
 		case err != nil:
 			r.fail()
@@ -220,9 +215,6 @@ func (ac *activities) takeWritten(a *attempt, r *result) (handled bool, err erro
 			ac.tellLimiter(a, r.Spent, r.Failure)
 			return true, ac.replace(a, r.Node, itemsGone, noDeath, r.OnWorker)
 		}
-	case r.Failure == nil && !r.Lost: // of other attempts, the items and their checkpoint may go together
-		r.recorded(fmt.Errorf("%w: %s", ErrOverloaded, belowStreams))
-		return true, nil
 	}
 	if f := a.row.StreamRefusal(a.id.Fence); f != nil && !r.Lost {
 		r.Failure, r.Result, r.Pending = f, nil, false

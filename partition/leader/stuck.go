@@ -79,7 +79,7 @@ func queriesOf(name string) string { return name + " queries" }
 // codeOf returns the name under which the slow jobs of an instance are counted. Each task hub has Go workers of its
 // own, so their code must not stop other code with the same name.
 func (ep *episodes) codeOf(in *loadedInstance, name string) string {
-	if g, ok := ep.cfg.Workers.(goWorkers); ok && g.WantsInGo(workOf(in.addr, name, "")) {
+	if w := ep.cfg.Workers; w != nil && w.WantsInGo(workOf(in.addr, name, "")) {
 		return name + "\x00" + string(in.ref.Hub)
 	}
 	return name

@@ -130,7 +130,7 @@ func (ep *episodes) resume(in *loadedInstance, reason string) error {
 	}
 	ep.addTail(in, row)
 	// The workers may have changed meanwhile.
-	in.extraTurn = in.record.Quiet && ep.revives(in.ref.Hub)
+	in.extraTurn = in.record.Quiet
 	if !in.record.StartArmed || !in.record.ScheduledStart.After(ep.now) { // else its timer is still to fire
 		ep.instances.requestTurn(in)
 	}

@@ -83,8 +83,7 @@ func (ac *activities) tellIfCanceled(a *attempt) {
 	}
 }
 
-// gaveUp reports whether a host has ended an attempt without the outcome of its function. A Go worker of release 0.5
-// does that at each request.
+// gaveUp reports whether a host has ended an attempt without the outcome of its function.
 func gaveUp(f *history.Failure) bool {
 	return f != nil && (f.Type == history.FailureTimeout || f.Type == history.FailureCanceled)
 }

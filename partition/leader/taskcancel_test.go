@@ -84,8 +84,8 @@ func (s *story) askToEnd(id AttemptID, reason string) {
 	s.note("ask %s to end: %s", describeAttempt(id), reason)
 }
 
-func (s *story) findFunctions(ids []AttemptID, done func([]bool)) {
-	done(slices.Repeat([]bool{!s.quiet.Load()}, len(ids)))
+func (s *story) traceFunctions(ids []AttemptID, done func([]FunctionTrace)) {
+	done(slices.Repeat([]FunctionTrace{{Runs: !s.quiet.Load()}}, len(ids)))
 }
 
 // cancelActivity cancels an activity at any moment of its life.
@@ -109,10 +109,10 @@ func (w *world) checkCanceled(in Instance) {
 	}
 }
 
-func (n *exactNodes) findFunctions(ids []AttemptID, done func([]bool)) {
-	runs := make([]bool, len(ids))
+func (n *exactNodes) traceFunctions(ids []AttemptID, done func([]FunctionTrace)) {
+	traces := make([]FunctionTrace, len(ids))
 	for i, asked := range ids {
-		runs[i] = slices.ContainsFunc(n.held, func(id AttemptID) bool { return id.Instance == asked.Instance })
+		traces[i].Runs = slices.ContainsFunc(n.held, func(id AttemptID) bool { return id.Instance == asked.Instance })
 	}
-	done(runs)
+	done(traces)
 }

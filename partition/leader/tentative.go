@@ -2,23 +2,18 @@ package leader
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // tentativeStarts holds the starts of clients until the owner of their queue has answered. So a start that is
-// acknowledged stands in line. Below [history.EffectsLevel], only those wait that may be refused. Only the ask is
-// committed meanwhile. With the answer, the request is carried out anew, so all rules of a start apply at that moment.
-// A new leader finds no request for the answer, and releases the ticket.
+// acknowledged stands in line. Only the ask is committed meanwhile. With the answer, the request is carried out anew,
+// so all rules of a start apply at that moment. A new leader finds no request for the answer, and releases the ticket.
 type tentativeStarts struct {
 	waiting map[InstanceRef]*tentativeStart
 	bytes   int
 	byLane  map[*outLane]int // the bytes by the partition whose answer they wait for
-	// refusing has the queues that have refused a start lately, perhaps by a limit of operators that the code does not
-	// know. Their starts are tentative until the given uptime, so that an overload does not leave a failed instance for each.
-	refusing map[InstanceRef]time.Duration
 }
 
 // tentativeStart is a start that has asked. Later starts of the instance wait behind it: if it succeeds, they find an
@@ -39,21 +34,7 @@ const (
 	maxAllTentativeBytes = 4 * maxTentativeBytes
 	// tentativeOverhead is what such a start takes besides its input and its tags.
 	tentativeOverhead = 1 << 10
-	// A queue counts as refusing for refusingFor after a refusal. At most maxRefusingQueues do.
-	refusingFor       = 10 * time.Minute
-	maxRefusingQueues = 1000
 )
-
-// noteRefusal remembers that a queue is full.
-func (ts *tentativeStarts) noteRefusal(hub history.TaskHub, m *history.QueueMessage, uptime time.Duration) {
-	if m.Op != history.QueueRefuse || m.Failure.Type != history.FailureQueueFull {
-		return
-	}
-	if ts.refusing == nil || len(ts.refusing) > maxRefusingQueues {
-		ts.refusing = make(map[InstanceRef]time.Duration)
-	}
-	ts.refusing[QueueOwnerRef(hub, m.Entry.Queue)] = uptime + refusingFor
-}
 
 // ask lets a start wait for the answer of its queue.
 func (ts *tentativeStarts) ask(l *loop, q *request, r *StartRequest, in *loadedInstance) error {
@@ -118,22 +99,13 @@ func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, err
 		return false, nil
 	case r.answer != nil:
 		return true, nil
-	case !l.cfg.flowControl():
-		q.done <- outcome{err: fmt.Errorf("%w: %s", ErrInvalid, belowFlowControl)}
-		return false, nil
-	case r.ScheduledStart.After(l.now) && (!l.cfg.atLevel(history.EffectsLevel) || partition.StartAge(r.ScheduledStart) == 0):
+	case r.ScheduledStart.After(l.now) && partition.StartAge(r.ScheduledStart) == 0:
 		return true, nil
 	case l.lanes.outstanding(l.lanes.laneToOwner(in.ref.Hub, r.Queue.Queue)) >= int64(l.cfg.Limits.LaneMessages):
 		q.done <- outcome{err: overloaded(fmt.Sprintf("too many messages have not reached the owner of queue %q yet", r.Queue.Queue), 0)}
 		return false, nil
-	case l.cfg.atLevel(history.EffectsLevel):
-		return false, l.instances.tentative.ask(l, q, r, in)
-	case r.replacesQueued(in):
-		return true, nil
-	case partition.MayBeRefused(r.Queue), l.instances.tentative.refusing[QueueOwnerRef(in.ref.Hub, r.Queue.Queue)] > l.uptime:
-		return false, l.instances.tentative.ask(l, q, r, in)
 	}
-	return true, nil
+	return false, l.instances.tentative.ask(l, q, r, in)
 }
 
 // replacesQueued reports whether the start replaces a run that its key counts. It adds no run, so it is not refused.

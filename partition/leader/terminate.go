@@ -22,15 +22,9 @@ type TerminateRequest struct {
 	Strict bool `msgpack:",omitempty"`
 }
 
-// Terminate ends an instance. It returns when the end is committed.
-func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) error {
-	_, err := l.TerminateRun(ctx, req)
-	return err
-}
-
-// TerminateRun is like [Leader.Terminate]. With Recurse, it returns which run has ended. A repeated request
-// returns the same one, even if another start has replaced it since.
-func (l *Leader) TerminateRun(ctx context.Context, req TerminateRequest) (Run, error) {
+// Terminate ends an instance. It returns when the end is committed. With Recurse, it returns which run has ended. A
+// repeated request returns the same one, even if another start has replaced it since.
+func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) (Run, error) {
 	if len(req.Reason) > history.MaxPayloadBytes {
 		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
 	}
@@ -87,17 +81,16 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 		in.messages = append(in.messages[:i:i], in.messages[i+1:]...)
 	}
 	begun := taken == nil
-	in.record.EditionUnknown = !begun && ep.cfg.atLevel(history.EditionLevel)
-	if ep.cfg.atLevel(history.EffectsLevel) { // the next rewind needs what these have kept
-		isRewind := func(m *message) bool { return m.Event.Body.Kind() == history.KindExecutionRewound }
-		for _, m := range in.messages {
-			if isRewind(m) {
-				taken = append(taken, m)
-			}
+	in.record.EditionUnknown = !begun
+	// The next rewind needs what these have kept.
+	isRewind := func(m *message) bool { return m.Event.Body.Kind() == history.KindExecutionRewound }
+	for _, m := range in.messages {
+		if isRewind(m) {
+			taken = append(taken, m)
 		}
-		in.messages = slices.DeleteFunc(slices.Clone(in.messages), isRewind)
 	}
-	if end.Status != history.Failed && ep.cfg.atLevel(history.EffectsLevel) { // a rewind brings back those of a failed run
+	in.messages = slices.DeleteFunc(slices.Clone(in.messages), isRewind)
+	if end.Status != history.Failed { // a rewind brings back those of a failed run
 		taken = append(taken, in.takeLastEvents()...)
 	}
 	if err := ep.instances.restorePayloads(in, taken); err != nil {

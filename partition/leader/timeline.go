@@ -13,14 +13,14 @@ import (
 type TimelineRequest struct {
 	Instance  InstanceRef
 	Query     timeline.Query
-	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one; others need format level 6
+	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one
 }
 
 // LinesRequest reads a page of an execution's history, as lines for people.
 type LinesRequest struct {
 	Instance  InstanceRef
 	Query     timeline.LineQuery
-	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one; others need format level 6
+	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one
 }
 
 // Timeline reads the whole history, and what is pending. The answer is linearizable. Errors: [ErrNotFound].

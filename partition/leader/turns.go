@@ -68,23 +68,20 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if t.NotBegun, err = ep.activities.notBegunIn(in, t); err != nil {
 		return fx, err
 	}
-	if ep.cfg.atLevel(history.EffectsLevel) {
-		t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
-		t.Strays, t.Caller = ep.strayTurns(in, t), ep.activities.callerIn(in, &t.Episode)
-		if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
-			t.KeepFormerChildren = ep.cfg.atLevel(history.EditionLevel)
-			if ep.cfg.Hub != nil {
-				t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions
-			}
-		}
+	t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
+	t.Strays, t.Caller = ep.strayTurns(in, t), ep.activities.callerIn(in, &t.Episode)
+	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
+		t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions
 	}
 	if t.ByServer {
 		end := t.Episode.Completion()
 		t.OnlyQueued = ep.onlyQueued(in) || end != nil && end.Failure.NotBegun()
+	} else {
+		in.scanned = inboxScan{}
 	}
 	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
-	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
+	t.Payloads = &in.payloads
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
 	if err != nil {
 		return fx, err

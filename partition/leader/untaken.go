@@ -107,10 +107,10 @@ func (is *instances) countUntaken(in *loadedInstance) error {
 // it is with an outbox, too, because the transaction has committed before.
 func (is *instances) noteLate(in *loadedInstance, q *request) error {
 	r, ok := q.command.(*RaiseRequest)
-	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) || !is.cfg.atLevel(history.EffectsLevel) {
+	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) {
 		return nil
 	}
-	if !r.RefuseEnded && q.orStart == nil && in.record.Edition >= 2 { // nobody else has its data
+	if !r.RefuseEnded && q.orStart == nil && in.record.TracksMessages() { // nobody else has its data
 		if err := is.delivery.failedSignals.keepEvent(in, "a client", &history.EventRaised{Name: r.Name, Input: r.Data}); err != nil {
 			return err
 		}

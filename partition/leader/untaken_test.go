@@ -17,7 +17,7 @@ func TestEventsWithoutAReceiverAreCounted(t *testing.T) {
 		}
 		s.startMany("early", "tell:busy-0", 2)
 		synctest.Wait()
-		if err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref("busy-0")}); err != nil {
+		if _, err := s.leader.Terminate(t.Context(), TerminateRequest{Instance: ref("busy-0")}); err != nil {
 			t.Fatal(err)
 		}
 		s.startMany("late", "tell:busy-0", 1)

@@ -109,11 +109,11 @@ func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	case in.record.Status.Ended():
 		// It may be the copy of one that an earlier leader has lost, or that a termination has withdrawn.
-		sent, withdraws := q.identity.Sent, in.record.Edition < 2 && in.record.Status == history.Terminated
+		sent, withdraws := q.identity.Sent, !in.record.TracksMessages() && in.record.Status == history.Terminated
 		l.answers.concludeUpdate(q, r, in.record, sent.Before(in.record.Completed) && (withdraws || !sent.After(l.tookOver())))
 		return nil
 	}
-	note := q.startNote(l, in)
+	note := q.startNote(in)
 	if err := l.instances.refuseMessage(in, history.Untaken{Name: r.Name, Update: true, Bytes: len(r.Input) + len(note)}); err != nil {
 		q.done <- outcome{err: err}
 		return nil
@@ -180,11 +180,11 @@ func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.R
 	}
 	if lost {
 		reply = endedReply(r.Name)
-		if q.identity.Receipt && rec.Edition >= 2 { // a repetition may go only to this run
+		if q.identity.Receipt && rec.TracksMessages() { // a repetition may go only to this run
 			an.remember(q, partition.Answer{Execution: first, Started: true, Code: codeUnhandled})
 		}
 	}
-	err := partition.RecordReply(&an.state, an.addressOf(q), an.keyForm(), first, &history.UpdateCompleted{
+	err := partition.RecordReply(&an.state, an.addressOf(q), partition.ByMinute, first, &history.UpdateCompleted{
 		Request: q.identity.ID, Sent: q.identity.Sent, Name: r.Name, Failure: reply.Failure,
 	}, reply.Refused)
 	if err != nil {

@@ -37,11 +37,6 @@ type workerQueue struct {
 	toReview           int // so many at the front of its turns
 }
 
-// limitedWorkers is a [Workers] that knows whether they take another job, besides those that this leader runs.
-type limitedWorkers interface {
-	HasRoom(work history.Work, running, slow int) bool
-}
-
 // roomPause is how often a leader looks whether full workers have room, unless one of its own jobs ends.
 const roomPause = 100 * time.Millisecond
 
@@ -52,10 +47,6 @@ type workerLine struct {
 	waiting       turnQueues   // for a place
 	fetching      []*turnQueue // have a scan; the next one first
 }
-
-// goWorkers is a [Workers] that also knows Go workers. These count as nodes: their jobs take common places, and are
-// parked if they do not yield.
-type goWorkers interface{ WantsInGo(history.Work) bool }
 
 // lineFor returns the line for the next job of an instance; nil if no worker would get that job.
 func (wl *workerLines) lineFor(in *loadedInstance) *workerLine {
@@ -68,7 +59,7 @@ func (wl *workerLines) lineFor(in *loadedInstance) *workerLine {
 	if begunInGo || !wl.cfg.Workers.Wants(work) {
 		return nil
 	}
-	if g, ok := wl.cfg.Workers.(goWorkers); ok && r.Worker == nil && g.WantsInGo(work) {
+	if r.Worker == nil && wl.cfg.Workers.WantsInGo(work) {
 		return nil
 	}
 	line := wl.find(in.ref.Hub)
@@ -105,8 +96,7 @@ func (wl *workerLines) hasPlace(q *turnQueue) bool {
 	if line.running-line.slow >= line.waiting.placesFor(q) || line.running >= wl.episodes.maxJobs() || wl.uptime < q.pausedUntil {
 		return false
 	}
-	limited, ok := wl.cfg.Workers.(limitedWorkers)
-	return !ok || limited.HasRoom(q.work, q.running, q.slow)
+	return wl.cfg.Workers.HasRoom(q.work, q.running, q.slow)
 }
 
 // mustWait reports whether an instance has no place, or would overtake others.

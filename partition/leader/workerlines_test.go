@@ -13,11 +13,25 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// workersOf are workers that run the orchestrators and entities whose names begin with a text.
-type workersOf string
+// fakeWorkers are workers of an SDK that always answer, and always have room. The types that embed it say what they want.
+type fakeWorkers struct{}
 
-func (workersOf) Any() bool                      { return true }
-func (w workersOf) Wants(work history.Work) bool { return strings.HasPrefix(work.Name, string(w)) }
+func (fakeWorkers) Any() bool                               { return true }
+func (fakeWorkers) WantsInGo(history.Work) bool             { return false }
+func (fakeWorkers) HasRoom(history.Work, int, int) bool     { return true }
+func (fakeWorkers) OfSDKs() map[history.TaskHub][]string    { return nil }
+func (fakeWorkers) AnySilent(history.TaskHub) bool          { return false }
+func (fakeWorkers) HeldUpBySilence(history.Work, bool) bool { return false }
+
+type prefixWorkers struct {
+	fakeWorkers
+	prefix string
+}
+
+// workersOf returns workers that run the orchestrators and entities whose names begin with a text.
+func workersOf(prefix string) Workers { return prefixWorkers{prefix: prefix} }
+
+func (w prefixWorkers) Wants(work history.Work) bool { return strings.HasPrefix(work.Name, w.prefix) }
 
 // The backlog is larger than all places and all room for runnable instances together.
 func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
@@ -63,7 +77,10 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 }
 
 // lateWorkers run everything once they have come. While they are full, they have room only for "echo".
-type lateWorkers struct{ came, full atomic.Bool }
+type lateWorkers struct {
+	fakeWorkers
+	came, full atomic.Bool
+}
 
 func (w *lateWorkers) Any() bool               { return w.came.Load() }
 func (w *lateWorkers) Wants(history.Work) bool { return w.came.Load() }
