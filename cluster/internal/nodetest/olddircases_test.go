@@ -188,6 +188,9 @@ var cases = []struct {
 				history.KindOrchestratorStarted, history.KindExecutionStarted, history.KindTaskScheduled,
 				history.KindOrchestratorStarted, history.KindTaskCompleted, history.KindExecutionCompleted,
 			}
+			if !n.oldRules {
+				want = slices.Insert(want, 2, history.KindPatchApplied)
+			}
 			if !slices.Equal(kinds, want) {
 				n.Errorf("the history has events of the kinds %v, want %v", kinds, want)
 			}

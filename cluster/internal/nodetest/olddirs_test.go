@@ -84,7 +84,7 @@ func TestDataOfEarlierVersions(t *testing.T) {
 	}
 	for name, dir := range dirs {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { readDir(t, dir) })
+			synctest.Test(t, func(t *testing.T) { readDir(t, dir, strings.HasPrefix(name, "v0-")) })
 		})
 	}
 }
@@ -109,9 +109,10 @@ func writeDirs(t *testing.T, stopped, killed string) {
 }
 
 // readDir opens a directory and checks all cases.
-func readDir(t *testing.T, dir string) {
+func readDir(t *testing.T, dir string, oldRules bool) {
 	time.Sleep(readAfter)
 	n := open(t, dir, true)
+	n.oldRules = oldRules
 	defer n.close()
 	for _, c := range cases {
 		c.read(n)
@@ -122,10 +123,11 @@ func readDir(t *testing.T, dir string) {
 type testNode struct {
 	*testing.T
 	*cluster.Node
-	client *client.Client
-	server *server.Server
-	again  bool        // it did not make its directory
-	tokens chan string // of activities that are completed from outside
+	client   *client.Client
+	server   *server.Server
+	again    bool        // it did not make its directory
+	oldRules bool        // the runs in its directory began under old rules
+	tokens   chan string // of activities that are completed from outside
 }
 
 // open starts a node on the directory; again says that another one made it.

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 )
 
-// workload is one of package bench, in edition 2.
+// workload is one of package bench.
 type workload struct {
 	name         string
 	steps        int
