@@ -31,6 +31,7 @@ const evil = `"'><blink x=&y>`
 var (
 	order = reprise.NewOrchestrator[string, string]("order@eu" + evil)
 	step  = reprise.NewActivity[string, string]("step"+evil, reprise.Retry(2, time.Second))
+	wire  = reprise.NewActivity[string, string]("wire", reprise.AtMostOnce())
 	goOn  = reprise.NewEvent[string]("go" + evil)
 	board = reprise.NewEntity[reprise.Raw]("board")
 	write = reprise.NewOperation[reprise.Raw, reprise.None](board, "write")
@@ -48,6 +49,7 @@ func withSite(t *testing.T, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, step, func(context.Context, string) (string, error) { return "", errors.New(evil) })
+		reprise.Bind(r, wire, func(context.Context, string) (string, error) { return "", reprise.ErrOutcomeUnknown })
 		reprise.Bind(r, write, func(_ *reprise.EntityContext, state *reprise.Raw, text reprise.Raw) (reprise.None, error) {
 			*state = text
 			return reprise.None{}, nil
@@ -57,12 +59,12 @@ func withSite(t *testing.T, test func(*site)) {
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (_ string, err error) {
 			switch in {
-			case "saga", "dated":
+			case "saga", "unknown":
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
 				reprise.Step(o, &saga, write.On(board.Key("1")), write.On(board.Key("2")), reprise.Raw("1"))
-				if in == "dated" {
-					write.Start(o, board.Key("3"), reprise.Raw(o.Now().Format("2006")))
+				if in == "unknown" {
+					return wire.Call(o, "")
 				}
 				return step.Call(o, evil)
 			case "fail":

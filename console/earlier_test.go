@@ -82,9 +82,9 @@ func TestEarlierExecutions(t *testing.T) {
 		s.expect(s.ask(page, nil), http.StatusOK, "execution="+string(ids[1]))
 		s.expect(s.ask(page+chosen+"&view=history", nil), http.StatusOK, "sent day 1")
 		s.expect(s.ask(page+chosen+"&view=history&match=continued", nil), http.StatusOK, "continued as new")
-		s.expect(s.ask(fmt.Sprint(page, chosen, "&step=", drawn.Rows[0].From, "&called=", url.QueryEscape(step.Name())), nil), http.StatusOK, "sent day 1")
+		s.expect(s.ask(fmt.Sprint(page, chosen, "&step=", drawn.Rows[0].From, "&task=", drawn.Rows[0].Task, "&called=", url.QueryEscape(step.Name())), nil), http.StatusOK, "sent day 1")
 		s.expect(s.ask(page+"&execution="+string(ids[0]), nil), http.StatusOK, `id="unread"`)
-		pane := fmt.Sprint(page, "&step=", drawn.Rows[0].From, "&called=", url.QueryEscape(step.Name()))
+		pane := fmt.Sprint(page, "&step=", drawn.Rows[0].From, "&task=", drawn.Rows[0].Task, "&called=", url.QueryEscape(step.Name()))
 		s.expect(s.ask(pane, nil), http.StatusOK, "sent day 3")
 		exported := s.ask("export?hub=shop&id=o1"+chosen, nil).Body
 		if !strings.Contains(exported.String(), string(ids[1])) {

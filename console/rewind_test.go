@@ -35,7 +35,7 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 
 func TestRewindOffersRepeats(t *testing.T) {
 	withSite(t, func(s *site) {
-		s.start("a", `"dated"`)
+		s.start("a", `"unknown"`)
 		s.namesNoFlag("act?hub=shop&id=a&action=rewind&undone=redo")
 		s.dialog("id=a&action=rewind&undone=redo", "undone=redo%2Brepeats")
 		s.confirm(s.dialog("id=a&action=rewind&undone=redo%2Brepeats", "Repeats are allowed"), "before the rewind")
@@ -44,7 +44,7 @@ func TestRewindOffersRepeats(t *testing.T) {
 
 func TestBulkRewindOffersRepeats(t *testing.T) {
 	withSite(t, func(s *site) {
-		s.start("a", `"dated"`)
+		s.start("a", `"unknown"`)
 		s.dialog("action=rewind&status=failed&undone=redo", "undone=redo%2Brepeats")
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo%2Brepeats", "Repeats are allowed"), "1 done")
 	})

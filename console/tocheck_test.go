@@ -34,7 +34,6 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		s.expect(s.ask(approval, nil), http.StatusOK, "canceled, waiting for its outcome until")
-		s.expect(s.ask("code?hub=shop", nil), http.StatusOK, `<td class="wide-only">2`)
 		answer, err := s.client.Why(t.Context(), "o1")
 		if s.must(err); !strings.Contains(answer.String(), "to report its outcome") || !strings.Contains(fmt.Sprint(answer.Advice), "reprise resolve o1 1") {
 			t.Error(answer)

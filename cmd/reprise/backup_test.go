@@ -219,3 +219,5 @@ func TestBackupErrors(t *testing.T) {
 		t.Errorf("restore a damaged backup: %+v", got)
 	}
 }
+
+func (backupBackend) RecordBackup(context.Context, string) error { return nil }

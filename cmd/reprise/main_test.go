@@ -150,6 +150,10 @@ func (b *backend) History(_ context.Context, r leader.HistoryRequest) (leader.Hi
 	}}, nil
 }
 
+func (*backend) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error) {
+	return nil, nil
+}
+
 func (b *backend) Workers(context.Context, history.TaskHub) ([]history.Worker, error) {
 	return nil, nil
 }
@@ -385,7 +389,7 @@ func TestJSONForms(t *testing.T) {
 		`"nodes":[{"name":"n1","state":"alive","apiAddress":"","peerAddress":"","gossipAddress":"",` +
 		`"orchestrations":["o","o@2.0"],"activities":["a"` + strings.Repeat(`,"a"`, 13) + `],"entities":["account"],"running":0,"clockAheadNanos":-90000000000,"clockWrong":true,"diskFreeBytes":0,"diskSizeBytes":0,"diskLow":false,"diskFull":false,"release":"","formatLevel":0}],` +
 		`"partitions":[{"id":1,"slots":[{"first":0,"last":4095}],"leader":"n1","preferred":"","epoch":0,` +
-		`"replicas":[{"node":"n1","serverId":"","voter":true,"appliedIndex":77,"reachable":true}]}],"formatLevel":0,"losses":[{"node":"n1","stops":[1]}]}`; d.String() != want {
+		`"replicas":[{"node":"n1","serverId":"","voter":true,"appliedIndex":77,"reachable":true}]}],"formatLevel":8,"losses":[{"node":"n1","stops":[1]}]}`; d.String() != want {
 		t.Errorf("cluster\n%s, want\n%s", d.String(), want)
 	}
 }

@@ -68,7 +68,7 @@ func TestDryRunWithAnID(t *testing.T) {
 		{"rewind t --dry-run -o json", cli.ExitOK, `"activity": "look-up"`},
 		{"rewind t --yes", cli.ExitUsage, "are for filters"},
 		{"rewind t --allow-repeats --dry-run", cli.ExitOK, "Repeats are allowed"},
-		{"rewind t --allow-repeats", cli.ExitOK, ""},
+		{"rewind t --allow-repeats --observe 1m", cli.ExitEnded, "has failed again"},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.text) {
 			t.Errorf("%s: %+v, want code %d and %q", c.args, got, c.code, c.text)

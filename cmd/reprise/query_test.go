@@ -68,7 +68,7 @@ func TestQueryCommand(t *testing.T) {
 		{args: "query i nonsense", code: 5, stderr: "it handles progress"},
 		{args: "query i refuse", code: 5, stderr: "not today"},
 		{args: "stack waits", stdout: "The orchestrator waits in reprise.Event.Await\n  shop.order\n      order.go:7\n\n2 coroutines wait in line to begin\n\nCoroutines that are not shown: 3\n"},
-		{args: "stack live", code: 5, stderr: "a release after 0.4"},
+		{args: "stack live", code: 5, stderr: "does not handle this"},
 		{args: "stack none", code: 3, stderr: "no such instance"},
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
@@ -29,6 +30,11 @@ func TestExportAndRepro(t *testing.T) {
 	for id, table := range map[string]string{"bill-1": "1", "bill-13": "13"} {
 		exits(t, cli.ExitOK, "start split --id "+id+" --input "+table)
 		exits(t, cli.ExitOK, "raise "+id+" guests --data 0")
+		if id == "bill-1" { // its code panics, which parks it
+			for try(t, "", "let-fail", id).code == cli.ExitRefused {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
 		exits(t, cli.ExitEnded, "wait "+id)
 		exits(t, cli.ExitOK, "repro "+id)
 		exits(t, cli.ExitOK, "history "+id+" --export histories/"+id+".json")

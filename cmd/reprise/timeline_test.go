@@ -19,13 +19,13 @@ func TestTimelineAndHistoryPages(t *testing.T) {
 		code    int
 		pattern string
 	}{
-		{"timeline t", cli.ExitOK, `(?s)event guests .* activity look-up #0 .* attempt 1 on n .* failed: "no such table"`},
+		{"timeline t", cli.ExitOK, `(?s)event guests .* activity look-up #1 .* attempt 1 on n .* failed: "no such table"`},
 		{"timeline t -o json", cli.ExitOK, `"error": ?"no such table"`},
 		{"timeline t --to 1", cli.ExitOK, `found no steps`},
 		{"timeline t --from 99", cli.ExitOK, `found no steps`},
 		{"timeline t --from 3 --to 2", cli.ExitUsage, `--to must not`},
 		{"timeline nobody", cli.ExitNotFound, `nobody`},
-		{"history t --failures --limit 1", cli.ExitOK, `^.* look-up \(task 0\) failed: no such table  input=13\n.*continue with --from \d`},
+		{"history t --failures --limit 1", cli.ExitOK, `^.* look-up \(task 1\) failed: no such table  input=13\n.*continue with --from \d`},
 		{"history t --from -1 --limit 1 -o json", cli.ExitOK, `"text": ?"orchestration ended: failed"`},
 		{"history t --match soup", cli.ExitOK, `no event of "t" matches`},
 		{"history t --limit 501", cli.ExitUsage, `between 1 and 500`},
