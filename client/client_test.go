@@ -132,7 +132,6 @@ func connect(t *testing.T, nodes []*fakeNode, opts ...Option) *Client {
 		s := grpc.NewServer()
 		durabletask.RegisterTaskHubSidecarServiceServer(s, n)
 		reprisev1.RegisterRepriseServiceServer(s, n)
-		reprisev1.RegisterTaskHubServiceServer(s, hubsOf04{})
 		reprisev1.RegisterNewsServiceServer(s, n)
 		reprisev1.RegisterCancelServiceServer(s, n)
 		reprisev1.RegisterListServiceServer(s, n)

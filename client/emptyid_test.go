@@ -14,12 +14,10 @@ func TestEmptyID(t *testing.T) {
 		want error
 	}{
 		"alone":           {[]StartOption{WithID("")}, nil},
-		"refuse any":      {[]StartOption{WithID(""), WithReuse(RefuseAny())}, nil},
-		"then another ID": {[]StartOption{WithID(""), WithID("i"), UseExisting()}, nil},
-		"use":             {[]StartOption{WithID(""), UseExisting()}, ErrInvalid},
-		"use first":       {[]StartOption{UseExisting(), WithID("")}, ErrInvalid},
+		"then another ID": {[]StartOption{StartOnce(""), WithID("i")}, nil},
+		"once":            {[]StartOption{StartOnce("")}, ErrInvalid},
+		"once first":      {[]StartOption{StartOnce("i"), WithID("")}, ErrInvalid},
 		"replace":         {[]StartOption{WithID(""), ReplaceExisting()}, ErrInvalid},
-		"keep":            {[]StartOption{WithID(""), WithReuse(KeepIn())}, ErrInvalid},
 	} {
 		var sent string
 		c := connect(t, []*fakeNode{{start: func(m *durabletask.CreateInstanceRequest) error {

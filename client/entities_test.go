@@ -196,12 +196,3 @@ func TestEntitiesPage(t *testing.T) {
 		t.Errorf("%+v, %q, %v", page, next, err)
 	}
 }
-
-func TestDescribeEntityAtAnOlderNode(t *testing.T) {
-	n := &fakeNode{entityNode: entityNode{entity: func(*durabletask.GetEntityRequest) *durabletask.GetEntityResponse {
-		return &durabletask.GetEntityResponse{Exists: true, Entity: &durabletask.EntityMetadata{BacklogQueueSize: 3}}
-	}}}
-	if d, err := connect(t, []*fakeNode{n}).DescribeEntity(t.Context(), "@a@b"); err != nil || !d.Exists || d.QueueLength != 3 || !d.Incomplete {
-		t.Errorf("%+v, %v", d, err)
-	}
-}

@@ -18,7 +18,7 @@ import (
 )
 
 // TestPolicyOfAStart: a start without options must send a policy that replaces nothing. Without a
-// policy, the node replaces an instance that has ended.
+// policy, a node of release 0.6 may replace an instance that has ended.
 func TestPolicyOfAStart(t *testing.T) {
 	var got *durabletask.OrchestrationIdReusePolicy
 	c := connect(t, []*fakeNode{{start: func(m *durabletask.CreateInstanceRequest) error {
@@ -30,40 +30,21 @@ func TestPolicyOfAStart(t *testing.T) {
 		replaced, used int
 	}{
 		"default":               {nil, 0, 0},
-		"use":                   {[]StartOption{UseExisting()}, 0, 7},
+		"use":                   {[]StartOption{StartOnce("i")}, 0, 7},
 		"replace":               {[]StartOption{ReplaceExisting()}, 4, 0},
 		"replace a live one":    {[]StartOption{ReplaceExisting(history.Running)}, 1, 0},
-		"try again if it fails": {[]StartOption{ReplaceExisting(history.Failed), UseExisting()}, 1, 7},
+		"try again if it fails": {[]StartOption{ReplaceExisting(history.Failed), StartOnce("i")}, 1, 7},
 	} {
 		if _, err := c.Start(t.Context(), "o", nil, s.opts...); err != nil {
 			t.Fatal(err)
 		}
-		if got == nil || len(got.GetReplaceableStatus()) != s.replaced || len(got.GetUsedStatus()) != s.used ||
-			got.GetAction() != durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE {
+		action := durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE
+		if s.used > 0 { // no start may use the run of another orchestrator
+			action = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
+		}
+		if got == nil || len(got.GetReplaceableStatus()) != s.replaced || len(got.GetUsedStatus()) != s.used || got.GetAction() != action {
 			t.Errorf("%s: %v", name, got)
 		}
-	}
-}
-
-// An older node calls the policy invalid. An outbox would give up its row for that.
-func TestStartOnceAsksForAnUpgrade(t *testing.T) {
-	c := connect(t, []*fakeNode{{start: fails(codes.InvalidArgument)}})
-	if _, err := c.Start(t.Context(), "o", nil, StartOnce("i")); !errors.Is(err, ErrNotSupported) || errors.Is(err, ErrInvalid) {
-		t.Error(err)
-	}
-}
-
-func TestStartOnceIsNotInvalidWhileTheLevelIsUnknown(t *testing.T) {
-	c := connect(t, []*fakeNode{{start: fails(codes.InvalidArgument)}}, WithInterceptor(func(next Handler) Handler {
-		return func(ctx context.Context, call *Call) error {
-			if call.Operation == "cluster" {
-				return ErrUnavailable
-			}
-			return next(ctx, call)
-		}
-	}))
-	if _, err := c.Start(t.Context(), "o", nil, StartOnce("i")); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrInvalid) {
-		t.Error(err)
 	}
 }
 

@@ -6,14 +6,11 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -172,36 +169,4 @@ func last[T any](all iter.Seq2[T, error]) (err error) {
 	for _, err = range all {
 	}
 	return err
-}
-
-// A node of release 0.4 would take the message, and drop its tags.
-func TestMessageTagsAskForAnUpgrade(t *testing.T) {
-	n := &fakeNode{
-		start: func(*durabletask.CreateInstanceRequest) error { return nil },
-		raise: func(*durabletask.RaiseEventRequest) error { return nil },
-	}
-	c, ctx := connect(t, []*fakeNode{n}, WithInterceptor(func(next Handler) Handler {
-		return func(ctx context.Context, call *Call) error {
-			call.MessageTags = map[string]string{"tenant": "acme"}
-			return next(ctx, call)
-		}
-	})), t.Context()
-	order, paid := reprise.NewOrchestrator[int, int]("order"), reprise.NewEvent[int]("paid")
-	prepared, err := PrepareRaise(ctx, c, "a", paid, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, errUpdate := c.AskUpdate(ctx, "a", "change", nil)
-	_, errStart := RunAndRaise(ctx, c, order, 1, paid, 1, WithID("a"))
-	for what, err := range map[string]error{
-		"event": Raise(ctx, c, "a", paid, 1), "update": errUpdate, "start with an event": errStart,
-		"prepared event": c.Deliver(ctx, prepared, Receipt{ID: "1", Sent: time.Now()}),
-	} {
-		if !errors.Is(err, ErrNotSupported) || !strings.Contains(err.Error(), "reprise cluster upgrade") {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	if _, err := Run(ctx, c, order, 1); err != nil {
-		t.Errorf("a start without a message: %v", err)
-	}
 }

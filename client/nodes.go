@@ -272,7 +272,7 @@ func (n *nodes) learn(from *link, m *reprisev1.GetRoutesResponse) {
 	switch {
 	case from.learned():
 		cluster = from.cluster
-	case cluster == "": // the node is too old to prove it
+	case cluster == "": // the node does not know its cluster yet
 		addresses = nil
 	case from.handshakes.Load() == 0: // the caller's options have replaced our transport, which the proof needs
 		addresses = nil

@@ -47,10 +47,10 @@ func TestOverloadSaysNothingWasDoneOnlyIfThatIsSure(t *testing.T) {
 		says []said
 		sure bool
 	}{
-		"at once":                {[]said{refused}, true},
-		"after a lost leader":    {[]said{{codes.Unavailable, metadata.Pairs("reprise-error", "not-leading")}, refused}, false},
-		"after a lost answer":    {[]said{{codes.Unavailable, nil}, refused}, false},
-		"after an older release": {[]said{{codes.ResourceExhausted, metadata.Pairs("reprise-error", "overloaded")}, refused}, false},
+		"at once":                 {[]said{refused}, true},
+		"after a lost leader":     {[]said{{codes.Unavailable, metadata.Pairs("reprise-error", "not-leading")}, refused}, false},
+		"after a lost answer":     {[]said{{codes.Unavailable, nil}, refused}, false},
+		"after an unsure refusal": {[]said{{codes.ResourceExhausted, metadata.Pairs("reprise-error", "overloaded")}, refused}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, err := connect(t, []*fakeNode{{says: c.says, start: works}}).Start(t.Context(), "o", nil)

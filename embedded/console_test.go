@@ -65,7 +65,9 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		t.Fatal(err)
 	}
 	node := greetItself(t, cfg)
-	pages := http.StripPrefix("/ops", node.Console())
+	pages, signIn := http.StripPrefix("/ops", node.Console()), http.NewServeMux()
+	node.Web().SignIn(signIn)
+	bobSession := visit(signIn, "POST", "/sign-in", "token="+bobToken, func(*http.Request) {}).Result().Cookies()[0]
 	for _, c := range []struct {
 		who  string
 		show func(*http.Request)
@@ -76,7 +78,7 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		{"carol", func(r *http.Request) {
 			r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "carol"}}}}}
 		}, []int{200, 403, 403}},
-		{"bob", func(r *http.Request) { r.AddCookie(&http.Cookie{Name: "reprise-token", Value: bobToken}) }, []int{200, 403, 303}},
+		{"bob", func(r *http.Request) { r.AddCookie(bobSession) }, []int{200, 403, 303}},
 	} {
 		if got := []int{
 			visit(pages, "GET", "/ops/instances?hub=orders", "", c.show).Code,

@@ -8,23 +8,20 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // These tests are about what operators do to a cluster while rows wait.
 
-// dialOld returns a client that gets the answer of a node of release 0.3 to each delivery.
-func dialOld(t *testing.T, address string) *client.Client {
+// dialNoRoute returns a client that gets the answer of a proxy without a route to each delivery.
+func dialNoRoute(t *testing.T, address string) *client.Client {
 	c, err := client.Dial([]string{address}, client.WithInterceptor(func(next client.Handler) client.Handler {
 		return func(ctx context.Context, call *client.Call) error {
 			if call.Operation == "deliver" {
@@ -40,93 +37,9 @@ func dialOld(t *testing.T, address string) *client.Client {
 	return c
 }
 
-func TestRowsWaitForTheUpgrade(t *testing.T) {
-	onDialects(t, func(t *testing.T, dialect Dialect) {
-		d, ctx := newDatabase(t, dialect), t.Context()
-		config := cluster.Config{DataDir: t.TempDir(), FormatLevel: layout.RolloutLevel - 1, UpgradeAfter: -1}
-		t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
-		config.FormatLevel = 0
-		node := startNode(t, config)
-		r := d.rig(t, node.Client())
-		r.commit(func(tx *sql.Tx) error {
-			_, err := Run(ctx, r.box, tx, sentence, "a", client.WithID("s"))
-			return errors.Join(err, Raise(ctx, r.box, tx, "s", word, "b"), Raise(ctx, r.box, tx, "s", word, "."))
-		})
-		// The wait is much longer than a receipt lasts.
-		for _, step := range []struct {
-			ago    time.Duration
-			c      *client.Client
-			reason string
-		}{
-			{3 * history.ReceiptAge, r.c, `run "reprise cluster upgrade"`},
-			{2 * history.ReceiptAge, r.c, `run "reprise cluster upgrade"`},
-			{time.Hour, dialOld(t, node.APIAddr()), "not supported"},
-		} {
-			r.after(-step.ago)
-			r.box.client = step.c
-			r.tryDue()
-			rows, err := r.box.Waiting(ctx, 0, 10)
-			if err != nil || len(rows) != 3 || !strings.Contains(rows[0].Reason, step.reason) || rows[1].Attempts != 0 {
-				t.Fatalf("waiting %v ago: %+v, %v", step.ago, rows, err)
-			}
-		}
-		if _, err := r.c.Status(ctx, "s"); !errors.Is(err, client.ErrNotFound) {
-			t.Fatalf("before the upgrade: %v", err)
-		}
-		r.after(0)
-		r.box.client = r.c
-		_, err := r.c.UpgradeCluster(ctx)
-		r.must(err)
-		r.relay()
-		r.drained()
-		r.refused()
-		if out, err := client.Attach(r.c, sentence, "s").Result(ctx); err != nil || out != "ab." {
-			t.Errorf("after the upgrade: %q, %v", out, err)
-		}
-	})
-}
-
-func TestRowsWaitForTheLevelOfTheirOptions(t *testing.T) {
-	strict := client.InQueue(reprise.NewQueue("strict", reprise.PerKey(1), reprise.CancelWithoutPlace()), "acme")
-	tagged := func(c *client.Call) { c.MessageTags = map[string]string{"by": "ann"} }
-	for _, level := range []int{layout.EffectsLevel, history.EditionLevel} {
-		config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: level - 1, UpgradeAfter: -1}, t.Context()
-		t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
-		config.FormatLevel = 0
-		r := newDatabase(t, SQLite).rig(t, startNode(t, config).Client())
-		add := func(p client.Prepared, err error) { r.must(errors.Join(err, r.box.Add(ctx, r.alone(), p))) }
-		r.after(-3 * history.ReceiptAge)
-		if level == history.EditionLevel {
-			add(client.PrepareRun(ctx, r.c, sentence, "", client.StartOnce("a")))
-			add(client.PrepareRunAndRaise(ctx, r.c, sentence, "", word, ".", client.StartOnce("b")))
-		} else {
-			h, err := client.Run(ctx, r.c, sentence, "")
-			r.must(err)
-			add(client.PrepareRaise(ctx, r.c, h.ID(), word, ".", tagged))
-			add(client.PrepareRun(ctx, r.c, sentence, "", strict))
-		}
-		for _, ago := range []time.Duration{2 * history.ReceiptAge, time.Hour} {
-			r.after(-ago)
-			r.tryDue()
-		}
-		if rows, err := r.box.Waiting(ctx, 0, 10); err != nil || len(rows) != 2 || rows[0].Attempts != 2 || rows[1].Attempts != 2 {
-			t.Fatalf("below level %d: %+v, %v", level, rows, err)
-		}
-		r.after(0)
-		_, err := r.c.UpgradeCluster(ctx)
-		r.must(err)
-		r.relay()
-		r.drained()
-		r.refused()
-	}
-}
-
-// Each message is written twice. The start waits for an upgrade, and the last event is refused at first.
+// Each message is written twice. The last event is refused at first.
 func TestMessageIDs(t *testing.T) {
-	config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: layout.EffectsLevel - 1, UpgradeAfter: -1}, t.Context()
-	t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
-	config.FormatLevel = 0
-	r := newDatabase(t, SQLite).rig(t, startNode(t, config).Client())
+	r, ctx := newRig(t, SQLite), t.Context()
 	add := func(p client.Prepared, err error) { r.must(errors.Join(err, r.box.Add(ctx, r.alone(), p))) }
 	for range 2 {
 		add(client.PrepareRunAndRaise(ctx, r.c.WithMessageID("1"), sentence, ">", word, "a", client.WithID("s")))
@@ -134,15 +47,9 @@ func TestMessageIDs(t *testing.T) {
 		add(client.PrepareSignal(ctx, r.c.WithMessageID("3"), journal.Key("a"), note, 1))
 		add(client.PrepareRaise(ctx, r.c.WithMessageID("4"), "later", word, "c"))
 	}
-	r.tryDue()
-	if rows, err := r.box.Waiting(ctx, 0, 10); err != nil || len(rows) < 4 || !strings.Contains(rows[0].Reason, "upgrade") {
-		t.Fatalf("before the upgrade: %+v, %v", rows, err)
-	}
-	_, err := r.c.UpgradeCluster(ctx)
-	r.must(err)
 	r.relay()
 	r.drained()
-	_, err = client.Run(ctx, r.c, sentence, ">", client.WithID("later"))
+	_, err := client.Run(ctx, r.c, sentence, ">", client.WithID("later"))
 	r.must(err)
 	for _, row := range r.refused("no such instance", "no such instance") {
 		r.must(r.box.Retry(ctx, row.ID))
@@ -160,10 +67,10 @@ func TestMessageIDs(t *testing.T) {
 	}
 }
 
-// A proxy can answer like an old node, although an earlier attempt has succeeded.
-func TestUpgradedClusterRenewsNoRow(t *testing.T) {
+// A refusal does not make a row new, because an earlier attempt may have succeeded.
+func TestWaitingRowGetsTooOld(t *testing.T) {
 	node := startNode(t, cluster.Config{})
-	r := newDatabase(t, SQLite).rig(t, dialOld(t, node.APIAddr()))
+	r := newDatabase(t, SQLite).rig(t, dialNoRoute(t, node.APIAddr()))
 	r.must(Signal(t.Context(), r.box, r.alone(), journal.Key("a"), note, 1))
 	for _, ago := range []time.Duration{2 * history.ReceiptAge, time.Hour} {
 		r.after(-ago)

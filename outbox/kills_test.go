@@ -51,7 +51,7 @@ func TestThreeNodesThroughKills(t *testing.T) {
 }
 
 func TestRelayProcessesAreKilled(t *testing.T) {
-	dose.FullOnly(t, "starts many processes")
+	dose.ProofOnly(t, "starts many processes")
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		d := newDatabase(t, dialect)
 		node := startNode(t, cluster.Config{})

@@ -8,8 +8,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"io"
-	"log/slog"
-	"strings"
 	"testing"
 
 	reprise "github.com/reprise-run/reprise"
@@ -17,50 +15,26 @@ import (
 
 func TestOnceWithARepeatedStep(t *testing.T) {
 	onDatabases(t, func(r rig) {
-		var log strings.Builder
-		before, changes := RepeatedSteps(), 0
-		debit := func(ctx context.Context, opts ...Option) error { // a helper with its own outbox and context
+		changes := 0
+		debit := func(ctx context.Context) error { // a helper with its own outbox and context
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			box, err := New(r.box.db, r.box.dialect, r.c, append(opts, WithTable(r.box.table), WithLogger(slog.New(slog.NewTextHandler(&log, nil))))...)
+			box, err := New(r.box.db, r.box.dialect, r.c, WithTable(r.box.table))
 			r.must(err)
 			_, err = Once(ctx, box, "debit", func(*sql.Tx) (int, error) { changes++; return 1, nil })
 			return err
 		}
 		for number := range 2 {
 			ctx := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k", Number: number + 1})
-			r.must(debit(ctx, WithStrictSteps()))
 			r.must(debit(ctx))
-			if err := debit(ctx, WithStrictSteps()); !errors.Is(err, ErrStepRepeated) || !reprise.IsNonRetryable(err) {
-				r.Errorf("a strict outbox returns %v", err)
+			if err := debit(ctx); !errors.Is(err, ErrStepRepeated) || !errors.Is(err, reprise.ErrOutcomeUnknown) || !reprise.IsNonRetryable(err) {
+				r.Errorf("the second call returns %v", err)
 			}
 		}
-		if n := RepeatedSteps() - before; n != 4 || changes != 1 || strings.Count(log.String(), "step=debit") != 2 {
-			r.Errorf("%d repeated steps and %d changes; the log:\n%s", n, changes, &log)
+		if changes != 1 {
+			r.Errorf("%d changes", changes)
 		}
 	})
-}
-
-func TestARecommendedRegistryHasStrictSteps(t *testing.T) {
-	r := newRig(t, SQLite)
-	debit := reprise.NewActivity[string, int]("debit")
-	for _, opts := range [][]reprise.RegistryOption{nil, {reprise.Recommended()}} {
-		var second error
-		registry := reprise.NewRegistry(opts...)
-		reprise.Bind(registry, debit, func(ctx context.Context, _ string) (int, error) {
-			change := func(*sql.Tx) (int, error) { return 1, nil }
-			n, err := Once(ctx, r.box, "debit", change)
-			_, second = Once(ctx, r.box, "debit", change)
-			return n, err
-		})
-		run, _ := registry.Activity("debit")
-		if _, failure := run(reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"}), []byte(`""`)); failure != nil {
-			t.Fatal(failure)
-		}
-		if errors.Is(second, ErrStepRepeated) != (opts != nil) {
-			t.Errorf("with %d options, the second call returns %v", len(opts), second)
-		}
-	}
 }
 
 func TestOnceWithOptions(t *testing.T) {
@@ -119,7 +93,6 @@ func TestOnceWithAFailedCommit(t *testing.T) {
 	if !errors.Is(err, reprise.ErrOutcomeUnknown) || reprise.IsNonRetryable(err) || !reprise.FailureOf(reprise.JSON, err).OutcomeUnclear() {
 		t.Errorf("a lost answer gives %v", err)
 	}
-	WithStrictSteps()(r.box)
 	if got, err := Once(ctx, r.box, "lost", func(*sql.Tx) (int, error) { return 2, nil }); got != 1 {
 		t.Errorf("the next call gives %d, %v", got, err)
 	}
@@ -152,7 +125,7 @@ func TestOnceWaitsForTheCodecOutsideItsTransaction(t *testing.T) {
 	codec := &hookedCodec{Codec: reprise.JSON}
 	onDatabases(t, func(r rig) {
 		var calls, held, changes int
-		strict := &Outbox{strictSteps: true}
+		other := &Outbox{}
 		codec.before = func() error {
 			if calls++; calls > 6 {
 				return nil
@@ -164,7 +137,7 @@ func TestOnceWaitsForTheCodecOutsideItsTransaction(t *testing.T) {
 			ctx := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k", Number: number + 1})
 			got, err := Once(ctx, r.box, "debit", func(*sql.Tx) (int, error) {
 				changes++
-				return changes, strict.noteStep(ctx, "inner") // as a Once on another database does
+				return changes, other.noteStep(ctx, "inner") // as a Once on another database does
 			})
 			if got != 2 || held != 3 {
 				r.Errorf("the result is %d, %v; %d calls of the codec have failed in a transaction", got, err, held)

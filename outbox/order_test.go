@@ -5,23 +5,14 @@ package outbox
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
-	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // watch replaces the cluster by one that fails for the instance "stuck". The function returns what has arrived.
@@ -186,142 +177,5 @@ func TestClaimKeepsTheOrderAfterALateCommit(t *testing.T) {
 			}
 			return err
 		}))
-	})
-}
-
-func TestReservations(t *testing.T) {
-	onDatabases(t, func(r rig) {
-		r.watch()
-		r.startIn("stuck", client.InQueueNamed("q", "k"))
-		r.startIn("second", client.InQueueNamed("q", "k"))
-		r.must(r.box.Add(r.Context(), r.alone(), client.Prepared{Operation: send, TaskHub: "default", Instance: "stuck", Message: []byte{0}}))
-		now := time.Now()
-		r.box.now = func() time.Time { return now }
-		check := func(want int) {
-			r.Helper()
-			due, err := session{Outbox: r.box, ctx: r.Context()}.ids(`SELECT id FROM {rows} WHERE due <= $1 OR due > $2`, now.UnixMilli(), now.Add(time.Minute).UnixMilli())
-			if err != nil || len(due) != want {
-				r.Fatalf("for release 0.4, the rows %v are due, %v", due, err)
-			}
-		}
-		r.tryDue()
-		for range 12 {
-			now = now.Add(reserveEvery)
-			check(0)
-			r.must(r.box.keepReserved(r.Context()))
-		}
-		now = now.Add(firstReserve)
-		WithoutOldRelays()(r.box)
-		r.must(r.box.keepReserved(r.Context()))
-		check(3)
-	})
-}
-
-func TestReservationsSkipTheBacklog(t *testing.T) {
-	onDatabases(t, func(r rig) {
-		r.startIn("first", client.InQueueNamed("q", "k"))
-		r.raiseMany("backlog", 3)
-		// A row that turns into a "send" shows whether it is still read. The first one is like a late commit.
-		for id := 2; id <= 3; id++ {
-			for range firstReserve / reserveEvery {
-				r.must(r.box.keepReserved(r.Context()))
-			}
-			_, err := r.box.exec(r.Context(), `UPDATE {rows} SET operation = 'send' WHERE id = $1`, id)
-			r.must(err)
-		}
-		r.after(time.Hour)
-		r.must(r.box.keepReserved(r.Context()))
-		renewed, err := session{Outbox: r.box, ctx: r.Context()}.ids(`SELECT id FROM {rows} WHERE due > $1 ORDER BY id`, r.box.now().UnixMilli())
-		if err != nil || !slices.Equal(renewed, []int64{1, 2}) {
-			r.Errorf("renewed %v, %v", renewed, err)
-		}
-	})
-}
-
-// One row is refused before the relay has passed it, and one afterwards.
-func TestRetriedRowsStayReserved(t *testing.T) {
-	onDatabases(t, func(r rig) {
-		r.startIn("first", client.InQueueNamed("q", "k"))
-		r.startIn("second", client.InQueueNamed("q", "k"))
-		r.raiseMany("backlog", 1)
-		for id := 1; id <= 2; id++ {
-			_, err := r.box.exec(r.Context(), `UPDATE {rows} SET refused = 1, due = 0 WHERE id = $1`, id)
-			r.must(err)
-			for range 2 * firstReserve / reserveEvery {
-				r.must(r.box.keepReserved(r.Context()))
-			}
-		}
-		r.must(errors.Join(r.box.Retry(r.Context(), 1), r.box.Retry(r.Context(), 2)))
-		r.after(time.Hour)
-		r.must(r.box.keepReserved(r.Context()))
-		renewed, err := session{Outbox: r.box, ctx: r.Context()}.ids(`SELECT id FROM {rows} WHERE due > $1 ORDER BY id`, r.box.now().UnixMilli())
-		if err != nil || !slices.Equal(renewed, []int64{1, 2}) {
-			r.Errorf("renewed %v, %v", renewed, err)
-		}
-	})
-}
-
-// buildOldRelay builds the test program of this package as it was in release 0.4; see [relayMain]. The
-// other packages are today's, which saves minutes.
-func buildOldRelay(t *testing.T) string {
-	releases.NeedHistory(t)
-	r, dir := rig{T: t}, t.TempDir()
-	r.must(releases.Checkout(t.Context(), "bb41491b", dir, "outbox"))
-	r.must(releases.FitImports(dir, ".."))
-	files, err := filepath.Glob(filepath.Join(dir, "outbox", "*.go"))
-	r.must(err)
-	replace := map[string]string{}
-	for _, file := range files {
-		replace[filepath.Join("old", filepath.Base(file))] = file
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	r.must(errors.Join(err, os.WriteFile(filepath.Join(dir, "overlay"), overlay, 0o600)))
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", filepath.Join(dir, "overlay"), "-o", filepath.Join(dir, "relay"), "./old")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return filepath.Join(dir, "relay")
-}
-
-func TestBesideAnOldRelay(t *testing.T) {
-	dose.FullOnly(t, "builds a program")
-	program := buildOldRelay(t)
-	onDialects(t, func(t *testing.T, dialect Dialect) {
-		if dialect == bounced {
-			t.Skip("the old relay takes the default isolation, and so makes serializable transactions of the service fail")
-		}
-		d, node := newDatabase(t, dialect), startNode(t, cluster.Config{})
-		r, ctx := d.rig(t, node.Client()), t.Context()
-		r.dropIndex()
-		config, err := json.Marshal(relayProcess{Database: d, Address: node.APIAddr(), Death: anyTime})
-		old := exec.CommandContext(ctx, program)
-		old.Env, old.Stderr = append(os.Environ(), relayVariable+"="+string(config)), t.Output()
-		_, inErr := old.StdinPipe()
-		r.must(errors.Join(err, inErr, old.Start()))
-		t.Cleanup(func() { _ = old.Wait() }) // it says that the process was killed
-		queue := client.InQueue(reprise.NewQueue("runs", reprise.PerKey(1)), "acme")
-
-		r.after(-firstReserve) // alone, it takes the rows when their reservations have ended
-		r.startIn("alone", queue)
-		r.drained()
-		r.end("alone")
-
-		r.after(0)
-		const starts = 20
-		for n := range starts {
-			r.startIn(history.InstanceID(fmt.Sprint(n)), queue)
-		}
-		r.relay()
-		w := r.write()
-		w.awaitProgress()
-		w.check()
-		var last time.Time
-		for n := range starts {
-			in, err := r.c.Status(ctx, history.InstanceID(fmt.Sprint(n)))
-			if err != nil || in.Created.Before(last) {
-				t.Errorf("start %d arrived at %v, and the one before it at %v; %v", n, in.Created, last, err)
-			}
-			last = in.Created
-		}
 	})
 }

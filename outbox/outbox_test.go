@@ -290,9 +290,10 @@ func TestBadInput(t *testing.T) {
 
 func TestOnce(t *testing.T) {
 	onDatabases(t, func(r rig) {
-		ctx, undo := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k"}), errors.New("undo")
+		ctx, undo := r.Context(), errors.New("undo")
 		var calls atomic.Int64
-		change := func(step string, failure error) (string, error) {
+		change := func(step string, failure error) (string, error) { // in an attempt of its own
+			ctx := reprise.ContextWithAttempt(ctx, reprise.AttemptInfo{Key: "k"})
 			return Once(ctx, r.box, step, func(tx *sql.Tx) (string, error) {
 				if err := Signal(ctx, r.box, tx, journal.Key("a"), note, 1); err != nil {
 					return "", err

@@ -70,7 +70,7 @@ func TestStatementsOfTheRelayEnd(t *testing.T) {
 	defer held.Close()
 	l := r.box.newLine(untried)
 	l.asked = true
-	for i, err := range []error{l.round(ctx), l.write(ctx), r.box.keepReserved(ctx)} {
+	for i, err := range []error{l.round(ctx), l.write(ctx), r.box.maintain(ctx)} {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("statement %d: %v", i, err)
 		}

@@ -53,9 +53,9 @@ func TestStatesOfEntities(t *testing.T) {
 	})
 }
 
-// noted returns a recommended release whose orders and accounts have this type.
+// noted returns a release whose orders and accounts have this type.
 func noted[T any]() *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Recommended())
+	r := reprise.NewRegistry()
 	reprise.Bind(r, reprise.NewOperation[T, reprise.None](reprise.NewEntity[T]("account"), "set"),
 		func(_ *reprise.EntityContext, s *T, to T) (reprise.None, error) {
 			*s = to

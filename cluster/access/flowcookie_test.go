@@ -2,7 +2,6 @@ package access
 
 import (
 	"fmt"
-	"maps"
 	"testing"
 
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
@@ -17,9 +16,6 @@ func TestTabsSignInAtOnce(t *testing.T) {
 			backs = append(backs, b.toProvider(t, node, idp, fmt.Sprint("/read/", tab)))
 		}
 		for tab, back := range backs {
-			if tab == 4 { // as if a node of release 0.5 had begun it
-				maps.DeleteFunc(b, func(name, _ string) bool { return name != lastFlowCookie })
-			}
 			b.visit(t, node, back, "", fmt.Sprintf(`href="/read/%d"`, tab))
 		}
 		b[sessionCookie+"1"] = "of-a-longer-session"

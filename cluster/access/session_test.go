@@ -81,7 +81,7 @@ func (b browser) toProvider(t *testing.T, node http.Handler, idp *oidctest.Issue
 
 func TestSessionOfAToken(t *testing.T) {
 	withIssuer(t, func(t *testing.T, _ *oidctest.Issuer, cfg Config) {
-		b, n1, began := browser{tokenCookie: staticToken}, nodeWith(t, cfg, "old"), time.Now()
+		b, n1, began := browser{}, nodeWith(t, cfg, "old"), time.Now()
 		if b.visit(t, n1, "/sign-in", "token="+staticToken, "303"); strings.Contains(fmt.Sprint(b), staticToken) {
 			t.Errorf("the browser has the token: %v", b)
 		}
@@ -191,7 +191,7 @@ func TestFailedSignIns(t *testing.T) {
 		idp.SignsIn(inShop)
 		back := b.toProvider(t, node, idp, "//elsewhere.example")
 		browser{}.visit(t, node, back, "", "another browser")
-		b.visit(t, node, back+"x", "", "answer belongs to another")
+		b.visit(t, node, back+"x", "", "began in another browser")
 		b.visit(t, node, back+"&iss=other", "", "answer belongs to another")
 		b.visit(t, node, back+"&error=<no>", "", "says: &lt;no&gt;")
 		b.visit(t, node, strings.Replace(back, "code=", "code=x", 1), "", "invalid_grant")
@@ -249,15 +249,11 @@ func TestPlantedCookiesDoNotCount(t *testing.T) {
 			}
 		}
 		withoutPrefix().visit(t, node, site+"/read", "", "401")
-		browser{tokenCookie: staticToken}.visit(t, node, site+"/read", "", "401")
 		b[sessionCookie+"0"], b[sessionCookie+"1"] = "planted", "planted"
 		b.visit(t, node, "/read", "", "hello corp:alice") // a proxy hides the scheme
 		if b.visit(t, node, site+"/sign-out", "-", "303"); len(b) > 0 {
 			t.Errorf("the browser still has %v", b)
 		}
-
-		write(t, cfg.File, strings.Split(read(cfg.File).text, "issuers:")[0]) // so a node of release 0.4 may run beside
-		browser{tokenCookie: staticToken}.visit(t, nodeWith(t, cfg), site+"/read", "", "hello static")
 	})
 }
 

@@ -45,9 +45,16 @@ func ask(h http.Handler, method, target, form string, headers ...string) *http.R
 	return out.Result()
 }
 
+// signedIn returns the cookie of a new session.
+func signedIn(h http.Handler, token string) string {
+	c := ask(h, "POST", "/sign-in", "token="+token).Cookies()[0]
+	return c.Name + "=" + c.Value
+}
+
 func TestGuard(t *testing.T) {
 	h, token, audit := site(t)
 	const browser = "text/html,application/xhtml+xml"
+	session := signedIn(h, token)
 	for _, c := range []struct {
 		method, path string
 		headers      []string
@@ -59,13 +66,14 @@ func TestGuard(t *testing.T) {
 		{"GET", "/read", []string{"Authorization", "bearer " + token}, 200, "hello alice"},
 		{"GET", "/read", []string{"Authorization", "Basic " + token}, 401, ""},
 		{"GET", "/read", []string{"Authorization", "Bearer " + token + "x"}, 401, "does not have this token"},
-		{"GET", "/read", []string{"Cookie", tokenCookie + "=" + token}, 200, "hello alice"},
-		{"GET", "/admin", []string{"Cookie", tokenCookie + "=" + token}, 403, "needs the role administer for all task hubs"},
+		{"GET", "/read", []string{"Cookie", session}, 200, "hello alice"},
+		{"GET", "/admin", []string{"Cookie", session}, 403, "needs the role administer for all task hubs"},
+		{"GET", "/read", []string{"Cookie", "reprise-token=" + token}, 401, ""}, // only a session counts
 		{"GET", "/read?a=b", []string{"Accept", browser}, 303, "/sign-in?to=%2Fread%3Fa%3Db"},
-		{"GET", "/admin", []string{"Accept", browser, "Cookie", tokenCookie + "=" + token}, 403, ""},
-		{"POST", "/change", []string{"Cookie", tokenCookie + "=" + token, "Sec-Fetch-Site", "same-origin"}, 200, "hello alice"},
-		{"POST", "/change", []string{"Cookie", tokenCookie + "=" + token, "Sec-Fetch-Site", "cross-site"}, 403, "cross-origin"},
-		{"POST", "/change", []string{"Cookie", tokenCookie + "=" + token, "Origin", "https://evil.example"}, 403, "cross-origin"},
+		{"GET", "/admin", []string{"Accept", browser, "Cookie", session, "Sec-Fetch-Site", "none"}, 403, ""},
+		{"POST", "/change", []string{"Cookie", session, "Sec-Fetch-Site", "same-origin"}, 200, "hello alice"},
+		{"POST", "/change", []string{"Cookie", session, "Sec-Fetch-Site", "cross-site"}, 403, "cross-origin"},
+		{"POST", "/change", []string{"Cookie", session, "Origin", "https://evil.example"}, 403, "cross-origin"},
 		{"POST", "/change", []string{"Authorization", "Bearer " + token}, 200, "hello alice"},
 	} {
 		r := ask(h, c.method, c.path, "", c.headers...)
@@ -80,7 +88,7 @@ func TestGuard(t *testing.T) {
 			changes = append(changes, r.Caller+" "+r.Call+" "+r.Result)
 		}
 	}
-	if got, want := strings.Join(changes, ", "), "alice GET /admin denied, alice GET /admin denied, alice POST /change began, alice POST /change ok, alice POST /change began, alice POST /change ok"; got != want {
+	if got, want := strings.Join(changes, ", "), "alice POST /sign-in ok, alice GET /admin denied, alice GET /admin denied, alice POST /change began, alice POST /change ok, alice POST /change began, alice POST /change ok"; got != want {
 		t.Errorf("recorded: %s; want %s", got, want)
 	}
 }
@@ -115,11 +123,11 @@ func TestSignIn(t *testing.T) {
 	if r := ask(h, "POST", "/sign-in", "token="+token, "Origin", "http://proxy.example"); r.StatusCode != 403 || len(r.Cookies()) != 0 {
 		t.Errorf("over plain HTTP, behind a proxy that changes Host: %d %v", r.StatusCode, r.Cookies())
 	}
-	page = ask(h, "GET", "/sign-in", "", "Cookie", tokenCookie+"="+token)
+	page = ask(h, "GET", "/sign-in", "", "Cookie", signedIn(h, token))
 	if text, err := io.ReadAll(page.Body); !strings.Contains(string(text), "signed in as <b>alice</b>") || err != nil {
 		t.Errorf("%s %v", text, err)
 	}
-	if r := ask(h, "POST", "/sign-out", "", "Cookie", tokenCookie+"="+token); len(r.Cookies()) != 1 || r.Cookies()[0].MaxAge >= 0 {
+	if r := ask(h, "POST", "/sign-out", "", "Cookie", signedIn(h, token)); len(r.Cookies()) != 1 || r.Cookies()[0].MaxAge >= 0 {
 		t.Errorf("signed out: %v", r.Cookies())
 	}
 	secure := httptest.NewRequest("POST", "/sign-in", nil)
@@ -128,20 +136,6 @@ func TestSignIn(t *testing.T) {
 	h.ServeHTTP(out, secure)
 	if c := out.Result().Cookies(); len(c) != 1 || !c[0].Secure {
 		t.Errorf("with TLS: %+v", c)
-	}
-}
-
-func TestCookiesStayStrictBesideOlderNodes(t *testing.T) {
-	path, mux := filepath.Join(t.TempDir(), "access.yaml"), http.NewServeMux()
-	token := file(t, path, "{orders: read}")
-	web := Web{Control: open(t, Config{File: path})}
-	web.SignIn(mux)
-	var want http.SameSite
-	web.Control.KeepCookiesStrict(func() bool { return want == http.SameSiteStrictMode })
-	for _, want = range []http.SameSite{http.SameSiteStrictMode, http.SameSiteLaxMode} {
-		if c := ask(mux, "POST", "/sign-in", "token="+token).Cookies(); len(c) != 1 || c[0].SameSite != want {
-			t.Errorf("%v, want the mode %d", c, want)
-		}
 	}
 }
 

@@ -68,7 +68,7 @@ func TestRolesAndAudit(t *testing.T) {
 	a.want("DELETE /instances/one?code="+token, 403, "…role administer…")
 
 	long := strings.Repeat("x", 2000)
-	a.want("POST /instances/none/rewind/guarded?ignore="+long, 404, "…", bearer)
+	a.want("POST /instances/none/rewind?ignore="+long, 404, "…", bearer)
 
 	carol := a // with a certificate, in a server of the program
 	carol.handler = http.StripPrefix("/own", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -101,7 +101,7 @@ func TestRolesAndAudit(t *testing.T) {
 	}
 	if want := []string{
 		"alice default/one ok", "alice default/two ok", "alice other/ denied", "alice orders/one denied", "alice default/one denied",
-		`alice default/none not-found guarded ignore="` + long + `"`,
+		`alice default/none not-found ignore="` + long + `"`,
 		"carol orders/three ok", "alice default/four began", "alice default/four revoked",
 	}; !slices.Equal(got, want) {
 		t.Errorf("the audit log has\n%q, want\n%q", got, want)

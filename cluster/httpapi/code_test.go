@@ -114,7 +114,7 @@ func TestWhichNameAStartMeans(t *testing.T) {
 			"Go and a worker":                  {someCode{inGo: names{"Ship"}, workers: workers{lists("SHIP")}}, ambiguous},
 			"a worker with another version":    {someCode{inGo: names{"Ship"}, workers: workers{lists("SHIP", "2")}}, "Ship"},
 			"a worker without filters":         {someCode{workers: workers{{}}, ran: ran{"Ship": history.Completed}}, "ship"},
-			"a worker on a node of 0.3":        {someCode{workers: workers{{Filter: lists("Ship").Filter}}}, "ship"},
+			"a worker without names":           {someCode{workers: workers{{Filter: lists("Ship").Filter}}}, "ship"},
 			"Go and a worker that failed it":   {someCode{inGo: names{"Ship"}, workers: workers{{}}, ran: ran{"ship": history.Failed}}, "Ship"},
 			"Go and a worker that ran it":      {someCode{inGo: names{"Ship"}, workers: workers{{}}, ran: ran{"ship": history.Completed}}, "ship"},
 			"renamed in Go":                    {someCode{inGo: names{"Ship"}, ran: ran{"ship": history.Completed}}, "Ship"},

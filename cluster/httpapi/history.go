@@ -82,7 +82,7 @@ func newCondenser(v view) *condenser {
 
 func (c *condenser) add(events []history.Event) error {
 	for _, e := range events {
-		if e.Body.Kind() == history.KindOrchestratorStarted {
+		if e.Body.Kind() == history.KindOrchestratorStarted || history.EditionOf(e.Body) > 0 { // every run has them
 			continue
 		}
 		out := c.convert(e)

@@ -7,10 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestStartOnce(t *testing.T) {
@@ -61,32 +59,4 @@ func TestStartAndRaiseWithKeys(t *testing.T) {
 		}
 	}
 	a.poll("GET /entities/note/odd", 200, `"00123"`)
-}
-
-// Below their format levels, a key is ignored and StartAndSend waits.
-func TestMessagesBeforeUpgrade(t *testing.T) {
-	t.Parallel()
-	cfg, r, item := config(t, "n1"), registry(new(sync.Map)), reprise.NewEvent[string]("item")
-	from, to := reprise.NewOrchestrator[string, string]("from"), reprise.NewOrchestrator[string, string]("to")
-	reprise.Bind(r, to, func(o *reprise.Orchestration, _ string) (string, error) { return item.Await(o) })
-	reprise.Bind(r, from, func(o *reprise.Orchestration, in string) (string, error) {
-		return "", reprise.StartAndSend(o, to, "", item, in, reprise.ChildID("t"))
-	})
-	cfg.FormatLevel = 4
-	a := start(t, cfg, r)
-	a.want(`POST /orchestrators/from/f "lamp"`, 202, "…")
-	a.want(`POST /orchestrators/to/plain ""`, 202, "…")
-	a.want(`POST /instances/plain/raiseEvent/item "x"`, 202, "", "Idempotency-Key: 1")
-	a.want(`POST /entities/note/k?op=write "a"`, 202, "", "Idempotency-Key: 1")
-	a.poll("GET /instances/plain", 200, `…"output":"x"…`)
-	a.poll("GET /entities/note/k", 200, `"a"`)
-	a.want("GET /instances/f", 202, "…")
-	if !dose.Full() { // the rest takes many seconds
-		return
-	}
-	a.kill()
-
-	cfg.FormatLevel, cfg.UpgradeAfter = 0, time.Millisecond
-	a = start(t, cfg, r)
-	a.poll("GET /instances/t", 200, `…"output":"lamp"…`)
 }

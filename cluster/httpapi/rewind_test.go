@@ -11,7 +11,7 @@ import (
 )
 
 func TestNoDecisionIsIgnored(t *testing.T) {
-	for _, rest := range []string{"?guarded=true", "?ignore=mail", "?FROM=3", "/guarded?runAgain=pay"} {
+	for _, rest := range []string{"?guarded=true", "?runAgain=pay", "?FROM="} {
 		c, err := newCall(httptest.NewRequest("POST", Path+"/instances/i/rewind"+rest, nil))
 		if err == nil {
 			_, err = c.rewindChange()

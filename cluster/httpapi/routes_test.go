@@ -65,17 +65,21 @@ func testFailure(a api) {
 	a.want("GET /instances/f?returnInternalServerErrorOnFailure=true", 500, failed)
 	a.want("GET /instances/f?showHistory=true", 200, `…"TaskFailed"…"FunctionName":"upper","Input":"bad","Reason":"out of capitals","Details":…`)
 	a.want("POST /instances/f/rewind?undone=again", 400, "…use redo or keep…")
-	a.want("GET /instances/f/rewind", 200, `…"plan":{"guarded":false,…"name":"upper","before":"failed","failure":"out of capitals","plan":"run"…`)
-	a.want("GET /instances/f/rewind/guarded?ignore=a&ignore=b,c", 200, `…"guarded":true,…"unused":[{"choice":"ignore","step":"a"},{"choice":"ignore","step":"b,c"}]…`)
-	a.want("GET /instances/f/rewind/guarded?from=lower", 200, `{"refusal":…"objections":["from"]…`)
+	a.want("GET /instances/f/rewind", 200, `…"plan":{"guarded":true,…"name":"upper","before":"failed","failure":"out of capitals","plan":"run"…`)
+	a.want("GET /instances/f/rewind?ignore=a&ignore=b,c", 200, `…"guarded":true,…"unused":[{"choice":"ignore","step":"a"},{"choice":"ignore","step":"b,c"}]…`)
+	a.want("GET /instances/f/rewind?from=lower", 200, `{"refusal":…"objections":["from"]…`)
 	for _, query := range []string{"from=lower", "from=", "from=0&from=1", "ignore=", "run-again=upper&keep-failure=upper"} {
-		a.want("POST /instances/f/rewind/guarded?"+query, 400, "…")
+		a.want("POST /instances/f/rewind?"+query, 400, "…")
 	}
-	a.want("POST /instances/f/rewind/guarded?keep-failure=upper", 202, "")
+	a.want("POST /instances/f/rewind/guarded", 404, `…"no-route"}`)
+	a.want("POST /instances/f/rewind?keep-failure=upper", 202, "")
 	a.poll("GET /instances/f", 200, failed)
 	a.want("POST /instances/f/rewind?reason=fixed&undone=redo", 202, "")
 	a.poll("GET /instances/f?returnInternalServerErrorOnFailure=true", 200, `…"output":"BAD"…`)
 	a.want("POST /instances/f/restart?restartWithNewInstanceId=false&timeout=60", 200, `"BAD"`)
+	a.want(`POST /orchestrators/shout/f "again"`, 409, `…"exists"}`)
+	a.want(`POST /orchestrators/shout/f?replaceExisting=Failed "again"`, 409, `…"exists"}`)
+	a.want(`POST /orchestrators/shout/f?replaceExisting=true&timeout=60 "again"`, 200, `"AGAIN"`)
 }
 
 func testHistory(a api) {

@@ -53,6 +53,7 @@ func TestAudit(t *testing.T) {
 		status:   func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{}, leader.ErrNotFound },
 		remove:   func(string, bool) error { return errors.New("broken") },
 		complete: func(leader.CompleteRequest) error { return nil },
+		others:   others{idle{}},
 	}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	hub, nodes := durabletask.NewTaskHubSidecarServiceClient(conn), reprisev1.NewRepriseServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "orders")
@@ -90,7 +91,7 @@ func TestAudit(t *testing.T) {
 		_ = call() // the records say how it ended
 	}
 	want := []string{
-		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 Internal", "DrainNode  n2 (undo) Unimplemented",
+		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 Internal", "DrainNode  n2 (undo) Internal",
 		"CompleteActivity bills b ok", "ExecuteInstance default e began", "ExecuteInstance default e Canceled",
 	}
 	var got []string
@@ -138,11 +139,11 @@ func TestLostRight(t *testing.T) {
 			<-ctx.Done()
 			return leader.Instance{}, ctx.Err()
 		},
-		Asked: &asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
+		others: others{&asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
 			waiting <- struct{}{}
 			<-ctx.Done()
 			return leader.WatchAnswer{}, ctx.Err()
-		}},
+		}}},
 	}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	ctx = metadata.AppendToOutgoingContext(ctx, "taskhub", "orders", "authorization", "Bearer "+token)
 	ended := make(chan error, 2)

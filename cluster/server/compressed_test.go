@@ -38,7 +38,7 @@ func init() { encoding.RegisterCompressor(ownZip{}) }
 
 func TestCompressedRequests(t *testing.T) {
 	b := answered{answers: make(chan workers.Answer, 1)}
-	_, conn := dial(t, &fake{WorkBackend: b})
+	_, conn := dial(t, &fake{others: others{b}})
 	api, zip := durabletask.NewTaskHubSidecarServiceClient(conn), grpc.UseCompressor(ownZip{}.Name())
 	for _, size := range []int{10, 1 << 20, MaxMessageBytes + 1} {
 		answer := &durabletask.ActivityResponse{InstanceId: "a", Result: wrapperspb.Bytes(make([]byte, size)), CompletionToken: "item@n1"}

@@ -3,7 +3,6 @@
 package server
 
 import (
-	"context"
 	"reflect"
 	"testing"
 	"time"
@@ -14,23 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// noHubs has no task hubs.
-type noHubs struct{}
-
-func (noHubs) TaskHub(context.Context, history.TaskHub) (cluster.TaskHub, error) {
-	return cluster.TaskHub{}, nil
-}
-func (noHubs) TaskHubs(context.Context) ([]cluster.TaskHub, error) { return nil, nil }
-func (noHubs) SetTaskHub(context.Context, history.TaskHub, *history.HubSettings, ...history.HubField) error {
-	return nil
-}
-func (noHubs) EmptyTaskHub(context.Context, history.TaskHub) error  { return nil }
-func (noHubs) DeleteTaskHub(context.Context, history.TaskHub) error { return nil }
 
 // A client learns when it can try again.
 func TestLimitedStart(t *testing.T) {

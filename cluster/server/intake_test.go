@@ -134,9 +134,9 @@ func TestLargeAnswersCountUntilTheyAreSent(t *testing.T) {
 }
 
 func TestWatchersGetNoLargeStateWhileTooMuchWaitsToBeSent(t *testing.T) {
-	b := smallBackend{&fake{Asked: &asked{watch: func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error) {
+	b := smallBackend{&fake{others: others{&asked{watch: func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error) {
 		return leader.WatchAnswer{Instance: leader.Instance{CustomStatus: make([]byte, 1<<20)}}, nil
-	}}}, memory.Divide(memory.Minimum)}
+	}}}}, memory.Divide(memory.Minimum)}
 	b.budget.Answers.Add(40 << 20)
 	_, conn := dialWith(t, b, Config{Logger: slog.New(slog.DiscardHandler)})
 	if _, err := watching(t, conn, &reprisev1.WatchInstanceRequest{InstanceId: "i"}).Recv(); status.Code(err) != codes.ResourceExhausted {

@@ -18,7 +18,7 @@ func TestJobHasCaller(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &oneJob{}
-	_, conn := dialWith(t, &fake{JobBackend: b}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
+	_, conn := dialWith(t, &fake{others: others{b}}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	_, err = reprisev1.NewJobServiceClient(conn).StartJob(t.Context(), &reprisev1.StartJobRequest{
 		Filter: &reprisev1.InstanceFilter{Name: "o"}, Change: &reprisev1.Change{Action: "raise", Event: "go", Reason: "why"},
 	})

@@ -23,8 +23,9 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// asked is a fake of Asked.
+// asked answers queries, updates and watchers.
 type asked struct {
+	idle
 	query  func(leader.QueryRequest) (leader.QueryAnswer, error)
 	update func(leader.UpdateRequest) (leader.UpdateReply, error)
 	watch  func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error)
@@ -56,10 +57,10 @@ func TestQuery(t *testing.T) {
 		{err: leader.ErrNotFound, code: codes.NotFound, reason: "not-found"},
 	} {
 		var got leader.QueryRequest
-		_, conn := dial(t, &fake{Asked: &asked{query: func(r leader.QueryRequest) (leader.QueryAnswer, error) {
+		_, conn := dial(t, &fake{others: others{&asked{query: func(r leader.QueryRequest) (leader.QueryAnswer, error) {
 			got = r
 			return c.answer, c.err
-		}}})
+		}}}})
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "h")
 		var trailer metadata.MD
 		m, err := reprisev1.NewOrchestrationServiceClient(conn).QueryInstance(ctx,
@@ -79,10 +80,10 @@ func TestQuery(t *testing.T) {
 func TestUpdate(t *testing.T) {
 	var got leader.UpdateRequest
 	reply := leader.UpdateReply{Refused: true, Failure: &history.Failure{Message: "no"}}
-	_, conn := dial(t, &fake{Asked: &asked{update: func(r leader.UpdateRequest) (leader.UpdateReply, error) {
+	_, conn := dial(t, &fake{others: others{&asked{update: func(r leader.UpdateRequest) (leader.UpdateReply, error) {
 		got = r
 		return reply, nil
-	}}})
+	}}}})
 	c := reprisev1.NewOrchestrationServiceClient(conn)
 	req := &reprisev1.UpdateInstanceRequest{InstanceId: "i", Name: "u", Input: wrapperspb.Bytes([]byte("1"))}
 	m, err := c.UpdateInstance(metadata.AppendToOutgoingContext(t.Context(), "reprise-request-id", "r", "reprise-request-time", "7"), req)
@@ -119,7 +120,7 @@ func TestExecute(t *testing.T) {
 				}
 			},
 		}
-		s := &orchestrationService{backend: b, starts: b}
+		s := &orchestrationService{backend: b}
 		req := &reprisev1.ExecuteInstanceRequest{Start: &durabletask.CreateInstanceRequest{InstanceId: "i", Name: "o", Input: wrapperspb.Bytes([]byte("1"))}}
 		go func() { running <- leader.Instance{Status: history.Completed, Output: history.Payload("2")} }()
 		m, err := s.ExecuteInstance(t.Context(), req)

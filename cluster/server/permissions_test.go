@@ -34,7 +34,6 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
@@ -173,7 +172,7 @@ const mayCall = `
 // Each method with each kind of credential: missing, wrong, of somebody else, expired, insufficient
 // and right.
 func TestWhoMayCallWhat(t *testing.T) {
-	ours, others := newAuthority(t), newAuthority(t)
+	ours, foreign := newAuthority(t), newAuthority(t)
 	idp, inShop := oidctest.New(t), oidctest.Claims{"groups": "shop"}
 	scraper, hash := access.NewToken()
 	expired, expiredHash := access.NewToken()
@@ -186,9 +185,8 @@ func TestWhoMayCallWhat(t *testing.T) {
 	s, dial := secured(t, ours, control, &fake{
 		complete: func(leader.CompleteRequest) error { return stale() }, beat: func(leader.HeartbeatRequest) error { return stale() },
 		describe: func() (cluster.Description, error) { return cluster.Description{}, nil }, remove: func(string, bool) error { return nil },
-		entityFake:    entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
-		BackupBackend: noBackup{}, HubBackend: noHubs{}, PurgeBackend: noPurge{}, CompactBackend: noPurge{},
-		JobBackend: noJobs{}, ScheduleBackend: noSchedules{}, WorkBackend: noWork{},
+		entityFake: entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
+		others:     others{idle{}},
 	})
 	unknown, _ := access.NewToken()
 	callers := map[string]struct {
@@ -206,8 +204,8 @@ func TestWhoMayCallWhat(t *testing.T) {
 		"unknown certificate":          {dial(ours.sign(t, "stranger")), "", codes.Unauthenticated},
 		"certificate like a node's":    {dial(ours.sign(t, certs.NodeURI("n1"))), "", codes.Unauthenticated},
 		"expired certificate":          {dial(ours.expired(t, "root")), "", codes.Unavailable},
-		"foreign certificate":          {dial(others.sign(t, "root")), "", codes.Unavailable},
-		"foreign node":                 {dial(others.sign(t, "n1", certs.NodeURI("n1"))), "", codes.Unavailable},
+		"foreign certificate":          {dial(foreign.sign(t, "root")), "", codes.Unavailable},
+		"foreign node":                 {dial(foreign.sign(t, "n1", certs.NodeURI("n1"))), "", codes.Unavailable},
 	}
 	plain := dial(nil)
 	for name, token := range tokens {
@@ -289,28 +287,6 @@ func controlWithFiles(t *testing.T, file, audit string, moreLines ...string) (*a
 		}
 	})
 	return control, tokens
-}
-
-// noBackup has nothing to back up.
-type noBackup struct{}
-
-func (noBackup) BeginBackup(context.Context) (cluster.Cut, error) { return cluster.Cut{}, nil }
-func (noBackup) EndBackup(context.Context, uint64)                {}
-func (noBackup) ReadBackup(context.Context, cluster.BackupRead) (cluster.BackupPage, error) {
-	return cluster.BackupPage{}, nil
-}
-
-type noJobs struct{}
-
-func (noJobs) StartJob(context.Context, cluster.JobRequest) (int64, error) { return 0, nil }
-func (noJobs) Job(context.Context, history.TaskHub, history.InstanceID) (jobs.View, error) {
-	return jobs.View{}, nil
-}
-func (noJobs) Jobs(context.Context, history.TaskHub, string) ([]jobs.View, string, error) {
-	return nil, "", nil
-}
-func (noJobs) CancelJob(context.Context, history.TaskHub, history.InstanceID, leader.RequestIdentity) error {
-	return nil
 }
 
 // Whoever may purge an instance may purge many, and nobody else.

@@ -21,7 +21,7 @@ import (
 )
 
 // allPossible refuses no action.
-type allPossible struct{ PreviewBackend }
+type allPossible struct{ idle }
 
 func (allPossible) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
 	return history.Preview{}, nil
@@ -46,7 +46,7 @@ func TestPreviewsKnowTheRole(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, conn := dialWith(t, &fake{PreviewBackend: allPossible{}}, Config{Access: control, Logger: quiet})
+		_, conn := dialWith(t, &fake{others: others{allPossible{}}}, Config{Access: control, Logger: quiet})
 		c, ctx := reprisev1.NewPreviewServiceClient(conn), metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token)
 		if m, err := c.GetRefusals(ctx, &reprisev1.GetRefusalsRequest{InstanceId: "i"}); err != nil || len(m.GetRefusals()) != refused {
 			t.Errorf("%s: %v, %v; want %d refusals", role, m, err, refused)

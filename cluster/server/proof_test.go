@@ -19,8 +19,10 @@ import (
 // The addresses at which nodes listen, and one that leads to a node in another way.
 const firstAddr, secondAddr, tunnel = "10.0.0.1:4001", "10.0.0.2:4001", "tunnel.test:4001"
 
-// unproven hides that a backend knows its cluster. Its server is like that of release 0.3.
+// unproven is a node that does not know its cluster yet.
 type unproven struct{ Backend }
+
+func (unproven) ClusterID() string { return "" }
 
 func (h *host) got(t *testing.T, want int64) {
 	t.Helper()
@@ -38,19 +40,19 @@ func (h *host) heardNothing(t *testing.T) {
 }
 
 func TestLearnedAddressOfAnotherCluster(t *testing.T) {
-	for name, c := range map[string]struct{ remoteIsOld, localIsOld bool }{
-		"both are new": {}, "the remote one is old": {true, false}, "the local one is old": {false, true}, "both are old": {true, true},
+	for name, c := range map[string]struct{ remoteIsUnproven, localIsUnproven bool }{
+		"both prove it": {}, "only the local one": {true, false}, "only the remote one": {false, true}, "neither": {true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
-				serve := func(address, cluster string, old bool) *host {
+				serve := func(address, cluster string, unknown bool) *host {
 					m := newMember(cluster, firstAddr)
-					if old {
+					if unknown {
 						return n.serveWith(address, unproven{m}, m, Config{})
 					}
 					return n.serve(address, m)
 				}
-				remote, local := serve(tunnel, "remote", c.remoteIsOld), serve(firstAddr, "local", c.localIsOld)
+				remote, local := serve(tunnel, "remote", c.remoteIsUnproven), serve(firstAddr, "local", c.localIsUnproven)
 				cl := n.client(tunnel, client.WithToken("secret"))
 				n.raise(cl, 50)
 				remote.got(t, 50)

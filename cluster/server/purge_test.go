@@ -10,25 +10,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// noPurge has no instances.
-type noPurge struct{}
-
-func (noPurge) Purge(context.Context, leader.PurgeRequest, bool) (int64, error) {
-	return 0, leader.ErrNotFound
-}
-func (noPurge) CompactNode(context.Context, string) (cluster.Compacted, error) {
-	return cluster.Compacted{}, nil
-}
-
 // purges answers by instance ID.
-type purges map[string]error
+type purges struct {
+	idle
+	errs map[string]error
+}
 
 func (p purges) Purge(_ context.Context, r leader.PurgeRequest, children bool) (int64, error) {
-	err := p[string(r.Instance.ID)]
+	err := p.errs[string(r.Instance.ID)]
 	switch {
 	case err != nil:
 		return 0, err
@@ -39,7 +31,7 @@ func (p purges) Purge(_ context.Context, r leader.PurgeRequest, children bool) (
 }
 
 func TestPurgeInstances(t *testing.T) {
-	backend := purges{"none": leader.ErrNotFound, "live": leader.ErrNotEnded}
+	backend := purges{errs: map[string]error{"none": leader.ErrNotFound, "live": leader.ErrNotEnded}}
 	one := func(id string) *durabletask.PurgeInstancesRequest_InstanceId {
 		return &durabletask.PurgeInstancesRequest_InstanceId{InstanceId: id}
 	}
@@ -62,7 +54,7 @@ func TestPurgeInstances(t *testing.T) {
 		"too many":          {&durabletask.PurgeInstancesRequest{Request: batch(make([]string, 501)...)}, 0, codes.InvalidArgument},
 		"no ID":             {&durabletask.PurgeInstancesRequest{}, 0, codes.InvalidArgument},
 	} {
-		answer, err := hub(t, &fake{PurgeBackend: backend}).PurgeInstances(t.Context(), c.req)
+		answer, err := hub(t, &fake{others: others{backend}}).PurgeInstances(t.Context(), c.req)
 		if status.Code(err) != c.code || answer.GetDeletedInstanceCount() != c.want {
 			t.Errorf("%s: %d purged, want %d; %v, want %s", name, answer.GetDeletedInstanceCount(), c.want, err, c.code)
 		}

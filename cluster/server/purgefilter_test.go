@@ -19,7 +19,7 @@ import (
 
 // oneJob is a cluster with one job.
 type oneJob struct {
-	JobBackend
+	idle
 	view    jobs.View
 	started cluster.JobRequest
 }
@@ -37,7 +37,7 @@ func (b *oneJob) Job(_ context.Context, _ history.TaskHub, _ history.InstanceID)
 func TestPurgeByFilter(t *testing.T) {
 	b := &oneJob{view: jobs.View{Status: history.Completed, Progress: jobs.Progress{Done: 3}}}
 	_, conn := dial(t, &fake{
-		JobBackend: b,
+		others: others{b},
 		wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
 			if r.Instance.Hub != jobs.Hub || r.Instance.ID != b.started.ID || !r.Ended {
 				t.Errorf("waits for %+v", r)
@@ -74,8 +74,8 @@ func TestPurgeByFilterThatDoesNotFinish(t *testing.T) {
 		{history.Completed, 1, "at least 2 of 3"},
 	} {
 		_, conn := dial(t, &fake{
-			JobBackend: &oneJob{view: jobs.View{Job: jobs.Job{Matched: 3}, Status: c.status, Progress: jobs.Progress{Done: 2, Failed: c.failed}}},
-			wait:       func(context.Context, leader.WaitRequest) (leader.Instance, error) { return leader.Instance{}, nil },
+			others: others{&oneJob{view: jobs.View{Job: jobs.Job{Matched: 3}, Status: c.status, Progress: jobs.Progress{Done: 2, Failed: c.failed}}}},
+			wait:   func(context.Context, leader.WaitRequest) (leader.Instance, error) { return leader.Instance{}, nil },
 		})
 		answer, err := durabletask.NewTaskHubSidecarServiceClient(conn).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{
 			Request: &durabletask.PurgeInstancesRequest_PurgeInstanceFilter{PurgeInstanceFilter: &durabletask.PurgeInstanceFilter{CreatedTimeFrom: timestamppb.Now()}},

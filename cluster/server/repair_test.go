@@ -21,6 +21,7 @@ import (
 
 // repairFake notes requests and gives one answer.
 type repairFake struct {
+	idle
 	got    any
 	answer error
 }
@@ -37,7 +38,7 @@ func (f *repairFake) Resolve(_ context.Context, r leader.ResolveRequest) error {
 
 func TestRepairService(t *testing.T) {
 	f := &repairFake{}
-	_, conn := dial(t, &fake{RepairBackend: f})
+	_, conn := dial(t, &fake{others: others{f}})
 	c := reprisev1.NewRepairServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "shop", "reprise-execution", "x1", "reprise-request-id", "r1", "reprise-request-time", "5000000000")
 	of := leader.PendingActivity{Instance: leader.InstanceRef{Hub: "shop", ID: "i"}, Run: "x1", TaskID: 3}

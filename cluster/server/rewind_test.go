@@ -50,7 +50,7 @@ func TestAuditHasTheDecisions(t *testing.T) {
 	g := &history.Guard{From: "3", Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}
 	change := wire.FromChange(history.Change{Action: history.Rewind, Undone: history.KeepUndone.AllowRepeats(), Guard: g})
 	for _, req := range []any{&reprisev1.StartJobRequest{Change: change}, &durabletask.RewindInstanceRequest{Undone: change.Undone, Guard: change.Guard}} {
-		if got, want := subjectOf(req, nil).Change, `undone=keep allow-repeats guarded from="3" ignore="mail"`; got != want {
+		if got, want := subjectOf(req, nil).Change, `undone=keep allow-repeats from="3" ignore="mail"`; got != want {
 			t.Errorf("%T: %s, want %s", req, got, want)
 		}
 	}

@@ -35,7 +35,7 @@ func TestRun(t *testing.T) {
 		history: func(r leader.HistoryRequest) (leader.HistoryPage, error) {
 			return leader.HistoryPage{}, check(r.Run)
 		},
-		Asked: &asked{
+		others: others{&asked{
 			query: func(r leader.QueryRequest) (leader.QueryAnswer, error) { return leader.QueryAnswer{}, check(r.Run) },
 			update: func(r leader.UpdateRequest) (leader.UpdateReply, error) {
 				return leader.UpdateReply{}, check(r.Run)
@@ -43,7 +43,7 @@ func TestRun(t *testing.T) {
 			watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
 				return leader.WatchAnswer{}, check(r.Run)
 			},
-		},
+		}},
 	})
 	hub, cluster := durabletask.NewTaskHubSidecarServiceClient(conn), reprisev1.NewRepriseServiceClient(conn)
 	instances := reprisev1.NewOrchestrationServiceClient(conn)

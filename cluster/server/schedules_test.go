@@ -18,24 +18,9 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// noSchedules answers every call with nothing, and without an error.
-type noSchedules struct{}
-
-func (noSchedules) Schedule(context.Context, history.TaskHub, string) (schedule.View, error) {
-	return schedule.View{}, nil
-}
-
-func (noSchedules) Schedules(context.Context, history.TaskHub, string, int) ([]schedule.View, string, error) {
-	return nil, "", nil
-}
-
-func (noSchedules) ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error) {
-	return schedule.Answer{}, nil
-}
-
-// keptCommand is [noSchedules] that keeps the last command.
+// keptCommand keeps the last command.
 type keptCommand struct {
-	noSchedules
+	idle
 	hub  history.TaskHub
 	name string
 	last schedule.Command
@@ -50,7 +35,7 @@ func (k *keptCommand) ChangeSchedule(_ context.Context, hub history.TaskHub, nam
 
 func TestChangeSchedule(t *testing.T) {
 	b := &keptCommand{}
-	_, conn := dial(t, &fake{ScheduleBackend: b})
+	_, conn := dial(t, &fake{others: others{b}})
 	service := reprisev1.NewScheduleServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "orders", "reprise-request-id", "r1", "reprise-request-time", "7")
 

@@ -25,7 +25,7 @@ import (
 
 // emptiedHubs remembers which task hubs were emptied.
 type emptiedHubs struct {
-	HubBackend
+	idle
 	names []history.TaskHub
 }
 
@@ -36,7 +36,7 @@ func (e *emptiedHubs) EmptyTaskHub(_ context.Context, name history.TaskHub) erro
 
 func TestCreateAndDeleteTaskHub(t *testing.T) {
 	b := &emptiedHubs{}
-	c := hub(t, &fake{HubBackend: b})
+	c := hub(t, &fake{others: others{b}})
 	in := func(hub string) context.Context { return metadata.AppendToOutgoingContext(t.Context(), "taskhub", hub) }
 	_, err := c.CreateTaskHub(in("kept"), &durabletask.CreateTaskHubRequest{})
 	_, err2 := c.CreateTaskHub(in("new"), &durabletask.CreateTaskHubRequest{RecreateIfExists: true})
@@ -76,7 +76,7 @@ func TestSkipGracefulTerminations(t *testing.T) {
 }
 
 func TestPurgeOfLiveStatusesCountsNothing(t *testing.T) {
-	answer, err := hub(t, &fake{JobBackend: &oneJob{}}).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{
+	answer, err := hub(t, &fake{others: others{&oneJob{}}}).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{
 		Request: &durabletask.PurgeInstancesRequest_PurgeInstanceFilter{PurgeInstanceFilter: &durabletask.PurgeInstanceFilter{
 			RuntimeStatus: []durabletask.OrchestrationStatus{durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING},
 		}},

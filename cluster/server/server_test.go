@@ -31,7 +31,9 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -51,23 +53,18 @@ type fake struct {
 	describe  func() (cluster.Description, error)
 	remove    func(name string, force bool) error
 	entityFake
-	Asked
 	listFake
-	SteerBackend
-	BackupBackend
-	RepairBackend
-	ForkBackend
-	HubBackend
-	PurgeBackend
-	PreviewBackend
-	TimelineBackend
-	CompactBackend
 	newsFake
-	JobBackend
-	ScheduleBackend
-	WorkBackend
-	WhyBackend
+	others
 }
+
+// others has the methods that [fake] lacks. If it is empty, they panic.
+type others struct{ Backend }
+
+func (*fake) MemoryBudget() memory.Budget                                { return memory.Budget{} }
+func (*fake) ClusterID() string                                          { return "" }
+func (*fake) CountRefusal(history.TaskHub, error)                        {}
+func (*fake) AnswerRefused(context.Context, workers.Answer, error) error { return nil }
 
 func (f *fake) StartInstance(_ context.Context, r leader.StartRequest) (leader.StartAnswer, error) {
 	return f.start(r)
@@ -153,7 +150,7 @@ func TestStart(t *testing.T) {
 		"as a JavaScript client sends it": {
 			req: &durabletask.CreateInstanceRequest{InstanceId: "i", Name: "o", Input: wrapperspb.Bytes(nil), ScheduledStartTimestamp: timestamppb.New(time.Unix(0, 0))},
 			want: leader.StartRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: "i"}, Name: "o", Input: history.Payload{}},
+				Instance: leader.InstanceRef{Hub: "default", ID: "i"}, Name: "o", Input: history.Payload{}, Reuse: leader.ReusePolicy{}},
 		},
 		"with everything": {
 			req: &durabletask.CreateInstanceRequest{
@@ -244,7 +241,7 @@ func TestReusePolicies(t *testing.T) {
 		policy *durabletask.OrchestrationIdReusePolicy
 		want   leader.ReusePolicy
 	}{
-		"none":         {nil, nil},
+		"none":         {nil, leader.ReusePolicy{}},
 		"refuse any":   {&durabletask.OrchestrationIdReusePolicy{}, leader.ReusePolicy{}},
 		"replace":      {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Failed)}, leader.ReusePolicy{history.Failed: leader.Replace}},
 		"replace live": {&durabletask.OrchestrationIdReusePolicy{ReplaceableStatus: statuses(history.Running, history.Terminated)}, leader.ReusePolicy{history.Running: leader.Replace, history.Terminated: leader.Replace}},

@@ -50,7 +50,7 @@ func TestOnlyDispensableReadsAreShed(t *testing.T) {
 func TestDispensableReadsAreBounded(t *testing.T) {
 	const method = reprisev1.RepriseService_GetInstanceDetail_FullMethodName
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("reprise-dispensable", "true"))
-	s := shedder{backend: newsFake{}}
+	s := shedder{backend: &fake{}}
 	running := 0
 	var oneMore func(context.Context) (any, error)
 	oneMore = func(ctx context.Context) (any, error) {

@@ -261,9 +261,5 @@ func TestReadsThatFail(t *testing.T) {
 		if len(cursors) != 1 || cursors[0] != "2" {
 			t.Errorf("the errors came with the cursors %q", cursors)
 		}
-		n.serve(secondAddr, newMember("ours", secondAddr))
-		if err := firstError(t, n.client(secondAddr), "s"); !errors.Is(err, client.ErrNotSupported) {
-			t.Errorf("a backend without streams: %v", err)
-		}
 	})
 }

@@ -34,7 +34,7 @@ func watching(t *testing.T, conn *grpc.ClientConn, m *reprisev1.WatchInstanceReq
 // Each request has what the client saw before. The stream ends with the instance.
 func TestWatch(t *testing.T) {
 	var asks []leader.Seen
-	_, conn := dial(t, &fake{Asked: &asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+	_, conn := dial(t, &fake{others: others{&asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
 		asks = append(asks, r.Seen)
 		if want := (leader.InstanceRef{Hub: "h", ID: "i"}); r.Instance != want {
 			t.Errorf("asked for %v", r.Instance)
@@ -47,7 +47,7 @@ func TestWatch(t *testing.T) {
 			a.Instance.Status, a.Instance.Output = history.Completed, history.Payload("8")
 		}
 		return a, nil
-	}}})
+	}}}})
 	stream := watching(t, conn, &reprisev1.WatchInstanceRequest{InstanceId: "i"})
 	var got []*reprisev1.WatchInstanceResponse
 	for {
@@ -117,11 +117,11 @@ func TestWatchersAreBounded(t *testing.T) {
 	}
 
 	began := make(chan struct{})
-	server, conn := dial(t, &fake{Asked: &asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
+	server, conn := dial(t, &fake{others: others{&asked{watch: func(ctx context.Context, _ leader.WatchRequest) (leader.WatchAnswer, error) {
 		close(began)
 		<-ctx.Done()
 		return leader.WatchAnswer{}, ctx.Err()
-	}}})
+	}}}})
 	stream := watching(t, conn, &reprisev1.WatchInstanceRequest{InstanceId: "i"})
 	stopped := make(chan struct{})
 	go func() { <-began; server.Stop(t.Context()); close(stopped) }()

@@ -39,7 +39,7 @@ import (
 // The role of a worker allows to fetch the history of a work item, and no other history.
 func TestWhoMayFetchTheHistoryOfAWorkItem(t *testing.T) {
 	control, tokens := controlWithRoles(t)
-	_, dial := secured(t, newAuthority(t), control, &fake{WorkBackend: noWork{}})
+	_, dial := secured(t, newAuthority(t), control, &fake{others: others{noWork{}}})
 	service := durabletask.NewTaskHubSidecarServiceClient(dial(nil))
 	for _, c := range []struct {
 		caller  string
@@ -64,7 +64,7 @@ func TestWhoMayFetchTheHistoryOfAWorkItem(t *testing.T) {
 }
 
 // noWork is a node that has nothing for workers.
-type noWork struct{}
+type noWork struct{ idle }
 
 func (noWork) ConnectWorker(context.Context, workers.Hello, func(*durabletask.WorkItem) error) error {
 	return nil
@@ -172,7 +172,7 @@ func (b answered) AnswerWorkItem(_ context.Context, a workers.Answer) error {
 
 func TestOversizedAnswerBecomesAFailure(t *testing.T) {
 	b := answered{answers: make(chan workers.Answer, 1)}
-	_, conn := dial(t, &fake{WorkBackend: b})
+	_, conn := dial(t, &fake{others: others{b}})
 	const token = "item@n1"
 	large := wrapperspb.Bytes(make([]byte, MaxMessageBytes+1))
 	for _, c := range []struct {

@@ -27,18 +27,19 @@ func TestEachHubSettingHasItsWireField(t *testing.T) {
 	all := history.HubSettings{
 		Retain:  history.Retention{Completed: 1, Failed: 2, Canceled: 3, Terminated: 4, Entities: 5},
 		Limits:  history.HubLimits{StartsPerSecond: 6, OpenInstances: 7, StoredBytes: 8, ConcurrentActivities: 9},
-		Archive: "/a", EncryptTo: "age1", ParkNondeterministic: true, KeepExecutions: 10, Edition: 2,
+		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10,
 	}
 	d := durationpb.New
 	sent := &reprisev1.TaskHubSettings{
 		RetainCompleted: d(1), RetainFailed: d(2), RetainCanceled: d(3), RetainTerminated: d(4), RetainEntities: d(5),
 		StartsPerSecond: 6, OpenInstances: 7, StoredBytes: 8, ConcurrentActivities: 9,
-		Archive: "/a", EncryptTo: "age1", ParkNondeterministic: true, KeepExecutions: 10, Edition: 2,
+		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10,
 	}
+	protectHub(sent)
 	if !proto.Equal(FromHubSettings(all), sent) || HubSettings(sent) != all {
 		t.Errorf("wrote %v, and read %+v", FromHubSettings(all), HubSettings(sent))
 	}
-	if none := (history.HubSettings{}); proto.Size(FromHubSettings(none)) != 0 || HubSettings(nil) != none {
+	if none := (history.HubSettings{}); HubSettings(FromHubSettings(none)) != none || HubSettings(nil) != none {
 		t.Errorf("without settings: wrote %v, and read %+v", FromHubSettings(none), HubSettings(nil))
 	}
 	if fields := sent.ProtoReflect().Descriptor().Fields().Len(); fields != len(hubsettings.Table) {

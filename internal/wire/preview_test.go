@@ -24,7 +24,7 @@ func TestPreviewAndEntityDetailRoundTrip(t *testing.T) {
 	if got := Preview(FromPreview(p)); !reflect.DeepEqual(got, p) {
 		t.Errorf("got %+v, want %+v", got, p)
 	}
-	for _, g := range []*history.Guard{nil, {}, {From: "3", Decisions: p.Plan.Unused}} {
+	for _, g := range []*history.Guard{nil, {From: "3", Decisions: p.Plan.Unused}} {
 		if got := Change(FromChange(history.Change{Guard: g})).Guard; !reflect.DeepEqual(got, g) {
 			t.Errorf("got %+v, want %+v", got, g)
 		}

@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"fmt"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+func TestSwitchesAreOnForRelease06(t *testing.T) {
+	to := func(target schedule.Target) proto.Message { return FromScheduleSpec(schedule.Spec{Target: target}) }
+	for what, c := range map[string]struct {
+		m    proto.Message
+		want string
+	}{
+		"task hub":         {FromHubSettings(history.HubSettings{}), "900202"}, // field 34 is 2
+		"scheduled start":  {to(schedule.Target{Orchestration: "o"}), "7801"},  // field 15 is true
+		"scheduled signal": {to(schedule.Target{Entity: "@e@k", Operation: "add"}), ""},
+	} {
+		if got := fmt.Sprintf("%x", []byte(c.m.ProtoReflect().GetUnknown())); got != c.want {
+			t.Errorf("%s: %s, want %s", what, got, c.want)
+		}
+	}
+}
+
+func TestRedoOfRelease06(t *testing.T) {
+	for undone, want := range map[string]history.Undone{"": history.RedoUndone, "redo+repeats": history.RedoUndone.AllowRepeats()} {
+		if got := Change(&reprisev1.Change{Action: "rewind and redo", Undone: undone}); got.Action != history.Rewind || got.Undone != want {
+			t.Errorf("%q: %+v", undone, got)
+		}
+	}
+}
