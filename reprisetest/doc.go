@@ -22,6 +22,9 @@
 // jumps to the next timer when all code waits. Call [Start] inside the bubble. An idle
 // node sleeps, so a simulated month takes milliseconds. Outside a bubble, time is real.
 //
+// As a real cluster does, the node purges a run seven days after it has completed. A test that
+// reads a run later than that needs [Retention].
+//
 // A simulated day still costs seconds with several nodes, while a worker is connected, and while
 // an activity waits for a limit of LimitActivity. Otherwise only steps cost CPU time. On a busy
 // machine with two cores of a 2 GHz Xeon, "go test -run '^$' -bench . ./reprisetest" measured 19 ms to

@@ -45,6 +45,7 @@ type Node struct {
 	t        testing.TB
 	registry *reprise.Registry
 	options  options
+	began    time.Time
 	log      *slog.Logger
 	network  *peer.Memory
 	client   *client.Client
@@ -87,7 +88,7 @@ type options struct {
 	nodes    int
 	labels   map[string]string
 	fakes    []fake
-	retain   history.Retention
+	hub      history.HubSettings
 	// plain leaves the code of the registry to others. Only the tests of this package set it, to run a Go worker.
 	plain bool
 	// mayPark lets a parked instance fail no test. Only those tests set it, too.
@@ -103,9 +104,10 @@ func Patience(d time.Duration) Option { return func(o *options) { o.patience = d
 // events.
 func Keep() Option { return func(o *options) { o.kept = 0 } }
 
-// Retention purges completed orchestrations after d, as a real cluster does after seven days. By default, all of
-// them stay, so that a test may let months pass, and then look at them.
-func Retention(d time.Duration) Option { return func(o *options) { o.retain.Completed = d } }
+// Retention sets how long a completed run stays until the node purges it. The default is that of a new cluster, seven
+// days. With 0 all runs stay, so that a test may let months pass, and then look at them. Runs that have failed, or
+// were canceled or terminated, always stay. A purge does not change [Node.Steps] and [Inputs].
+func Retention(d time.Duration) Option { return func(o *options) { o.hub.Retain.Completed = d } }
 
 // Labels sets the labels of the node, by which activities can choose their nodes.
 func Labels(labels map[string]string) Option { return func(o *options) { o.labels = labels } }
@@ -116,7 +118,8 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	t.Helper()
 	n := &Node{
 		t: t, registry: registry, network: peer.NewMemory(1), roster: roster.New(),
-		options: options{patience: 30 * 24 * time.Hour, kept: -1, nodes: 1}, up: make(chan struct{}, 1),
+		options: options{patience: 30 * 24 * time.Hour, kept: -1, nodes: 1, hub: history.DefaultHubSettings()},
+		began:   time.Now(), up: make(chan struct{}, 1),
 	}
 	for _, opt := range opts {
 		opt(&n.options)
@@ -247,10 +250,10 @@ func (n *Node) start(first bool) error {
 	return n.setRetention(ctx)
 }
 
-// setRetention replaces the default of a new cluster; see [Retention].
+// setRetention gives all task hubs the [Retention] of the test.
 func (n *Node) setRetention(ctx context.Context) error {
 	for deadline := time.Now().Add(failoverPatience); ; {
-		err := n.processOf(n.hosts[0]).node.SetTaskHub(ctx, "", &history.HubSettings{Retain: n.options.retain})
+		err := n.processOf(n.hosts[0]).node.SetTaskHub(ctx, "", &n.options.hub)
 		if !errors.Is(err, cluster.ErrUnavailable) || time.Now().After(deadline) {
 			return err
 		}
@@ -372,5 +375,16 @@ func (n *Node) stop() {
 		})
 	}
 	n.ended.Wait()
+	n.explainPurges()
 	n.watchdog.end()
+}
+
+// explainPurges tells a failed test why it may have missed a run. The node cannot tell a purged run from one that
+// never existed, so its errors do not say that.
+func (n *Node) explainPurges() {
+	stay, took := n.options.hub.Retain.Completed, time.Since(n.began)
+	if n.t.Failed() && stay > 0 && took >= stay {
+		n.t.Logf("reprisetest: this test took %v, and the node purges a run %v after it has completed, as a real cluster does.\n"+
+			"If the test got %q for such a run, read it earlier, or pass reprisetest.Retention(0) to Start.", took.Round(time.Second), stay, client.ErrNotFound)
+	}
 }

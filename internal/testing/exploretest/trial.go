@@ -23,8 +23,8 @@ const ID = "o1"
 // Trial is one run of a test. The methods of its ledger are safe for concurrent use.
 type Trial struct {
 	testing.TB
-	Registry *reprise.Registry // has edition 2
-	Client   *client.Client    // nil before Start
+	Registry *reprise.Registry
+	Client   *client.Client // nil before Start
 
 	node  *reprisetest.Node
 	fakes []reprisetest.Option
@@ -38,13 +38,12 @@ func Run(t *testing.T, test func(*Trial), opts ...reprisetest.ExploreOption) {
 		t.Setenv("REPRISETEST_SEED", fmt.Sprint(dose.Seed(1)))
 	}
 	reprisetest.Explore(t, func(t testing.TB) {
-		test(&Trial{TB: t, Registry: reprise.NewRegistry(reprise.Edition(2))})
+		test(&Trial{TB: t, Registry: reprise.NewRegistry()})
 	}, append(opts, reprisetest.AllFaults(), reprisetest.Runs(dose.Hunt(8, 100)))...)
 }
 
-// Start starts the node, with the retention of a real cluster.
+// Start starts the node.
 func (x *Trial) Start(opts ...reprisetest.Option) {
-	opts = append([]reprisetest.Option{reprisetest.Retention(history.DefaultHubSettings().Retain.Completed)}, opts...)
 	x.node = reprisetest.Start(x.TB, x.Registry, append(opts, x.fakes...)...)
 	x.Client = x.node.Client()
 }

@@ -28,7 +28,6 @@ func Registry() *reprise.Registry {
 	r := reprise.NewRegistry( // Temporal's defaults
 		reprise.WithDefaultRetry(reprise.RetryForever(time.Second)),
 		reprise.WithDefaultTimeout(time.Minute),
-		reprise.Edition(2),
 	)
 	reprise.Bind(r, Place, place)
 	reprise.Bind(r, Charge, func(ctx context.Context, order Order) (string, error) {
