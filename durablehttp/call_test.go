@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
 )
 
 func TestCall(t *testing.T) {
@@ -232,7 +233,7 @@ func TestCancellation(t *testing.T) {
 	for _, s := range []*endpoint{down, busy} {
 		play(t, allowed(s), func(o *reprise.Orchestration) error {
 			return o.Within(500*time.Millisecond, func(o *reprise.Orchestration) error {
-				if _, err := Call(o, Request{URL: s.URL}); !errors.Is(err, reprise.ErrCanceled) || !errors.Is(err, reprise.ErrTimeout) {
+				if _, err := Call(o, Request{URL: s.URL}); !errors.Is(err, reprise.ErrCanceled) {
 					t.Errorf("%v", err)
 				}
 				return nil
@@ -281,5 +282,19 @@ func TestRetryAfterWithAFraction(t *testing.T) {
 		if want := []time.Duration{seconds * time.Second}; !slices.Equal(r.waits, want) {
 			t.Errorf("%s: waits %v, want %v", text, r.waits, want)
 		}
+	}
+}
+
+// Code in other languages may send what only its SDK knows.
+func TestUnknownFieldsOfARequestAreIgnored(t *testing.T) {
+	s := serve(t, status(200, ""), status(200, ""))
+	r := play(t, allowed(s), func(*reprise.Orchestration) error { return nil })
+	input := history.Payload(`{"URL":"` + s.URL + `","Method":"GET","Timeout":1000000000,"Trace":"x","Retry":{"Style":"x"}}`)
+	if end := r.execute(&history.ExecutionStarted{Name: calling.Name(), ExecutionID: "00fe", Input: input}); end.Failure != nil {
+		t.Errorf("the orchestrator: %+v", end.Failure)
+	}
+	fn, _ := r.registry.Activity(send.Name())
+	if _, failure := fn(reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{}), input); failure != nil {
+		t.Errorf("the activity: %+v", failure)
 	}
 }

@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
-func playEdition(t *testing.T, edition int, cfg Config, fn func(*reprise.Orchestration) error) *run {
+func playUnder(t *testing.T, oldRules bool, cfg Config, fn func(*reprise.Orchestration) error) *run {
 	t.Helper()
-	r := &run{t: t, registry: reprise.NewRegistry(reprise.Edition(edition)), now: began, level: history.EditionLevel}
+	r := &run{t: t, registry: reprise.NewRegistry(), now: began}
+	if oldRules {
+		r.registry = reprise.NewRegistry(oldrules.Option())
+	}
 	return r.play(cfg, fn)
 }
 
@@ -43,7 +46,7 @@ func TestOutcomeIsUnknownIfTheServerMayHaveActed(t *testing.T) {
 		"never sent":            {answers: []answer{broken}, noToken: true},
 		"only reads":            {answers: []answer{broken}, get: true},
 	} {
-		for _, edition := range []int{0, 2} {
+		for _, old := range []bool{true, false} {
 			s := serve(t, c.answers...)
 			cfg, req := allowed(s), Request{Method: "POST", URL: s.URL, Retry: Retry{Attempts: 2}, Polling: Polling{MaxPolls: 1}}
 			if cfg.MaxBodyBytes = 100; c.get {
@@ -54,25 +57,25 @@ func TestOutcomeIsUnknownIfTheServerMayHaveActed(t *testing.T) {
 				cfg.TokenSources = map[string]TokenSource{"empty": Bearer(func(context.Context) (string, error) { return "", nil }, cfg.AllowedHosts...)}
 			}
 			var err error
-			r := playEdition(t, edition, cfg, func(o *reprise.Orchestration) error {
+			r := playUnder(t, old, cfg, func(o *reprise.Orchestration) error {
 				_, err = JSON[int, int](o, req, 100)
 				return nil
 			})
 			undone := err != nil && reprise.FailureOf(reprise.JSON, err).OutcomeUnclear()
 			if (err == nil) != c.succeeds || errors.Is(err, reprise.ErrOutcomeUnknown) != c.unknown || undone != c.unknown {
-				t.Errorf("%s, edition %d: got %v; a saga undoes it: %v", name, edition, err, undone)
+				t.Errorf("%s, old rules %t: got %v; a saga undoes it: %v", name, old, err, undone)
 			}
-			if len(r.toCheck) > 1 || (len(r.toCheck) == 1) != (c.unknown && edition == 2) {
-				t.Errorf("%s, edition %d: the status names %v", name, edition, r.toCheck)
+			if len(r.toCheck) > 1 || (len(r.toCheck) == 1) != (c.unknown && !old) {
+				t.Errorf("%s, old rules %t: the status names %v", name, old, r.toCheck)
 			}
 		}
 	}
 }
 
 func TestOutcomeIsNotHiddenByALaterResponse(t *testing.T) {
-	for edition, code := range []int{409, 409, 401} {
+	for old, code := range map[bool]int{true: 409, false: 401} {
 		s := serve(t, broken, status(code, ""))
-		playEdition(t, edition, allowed(s), func(o *reprise.Orchestration) error {
+		playUnder(t, old, allowed(s), func(o *reprise.Orchestration) error {
 			var last *StatusError
 			if _, err := Start(o, Request{Method: "POST", URL: s.URL}).Await(o); !errors.Is(err, reprise.ErrOutcomeUnknown) || !errors.As(err, &last) {
 				t.Errorf("got %v", err)
@@ -86,7 +89,7 @@ func TestOutcomeOfACanceledOperation(t *testing.T) {
 	for method, named := range map[string]int{"GET": 0, "POST": 1} {
 		s := serve(t, status(202, "", "Location", "/op"))
 		var inner, outer error
-		r := playEdition(t, 2, allowed(s), func(o *reprise.Orchestration) error {
+		r := playUnder(t, false, allowed(s), func(o *reprise.Orchestration) error {
 			outer = o.Within(500*time.Millisecond, func(o *reprise.Orchestration) error {
 				_, inner = Call(o, Request{Method: method, URL: s.URL})
 				return inner
@@ -103,7 +106,7 @@ func TestOutcomeOfACanceledOperation(t *testing.T) {
 func TestOutcomeOfAReadNeedsNoCheck(t *testing.T) {
 	s := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	var err error
-	r := playEdition(t, 2, allowed(s), func(o *reprise.Orchestration) error {
+	r := playUnder(t, false, allowed(s), func(o *reprise.Orchestration) error {
 		_, err = Call(o, Request{URL: s.URL, Timeout: 20 * time.Millisecond, Retry: Retry{Attempts: 2}})
 		return nil
 	})

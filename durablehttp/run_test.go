@@ -34,8 +34,6 @@ type run struct {
 	holds    []time.Duration // of the limiter
 	tasks    []*history.TaskScheduled
 	toCheck  []history.StepToCheck // at the end
-	level    int                   // the format level
-	dated    []bool                // of each task: a rewind knows that the clock was read before it
 }
 
 // play runs fn as an orchestrator on a node with the configuration.
@@ -74,7 +72,6 @@ func (r *run) execute(started *history.ExecutionStarted) *history.ExecutionCompl
 	for {
 		events := []history.Event{{ID: history.NoID, Time: r.now, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Time: r.now, Body: arrived}}
 		x := engine.New(program, engine.Identity{Hub: "default", Instance: "instance"})
-		x.SetFormatLevel(r.level)
 		if err := x.Replay(recorded); err != nil {
 			r.t.Fatal(err)
 		}
@@ -132,11 +129,7 @@ func (r *run) outcome(started *history.ExecutionStarted, e history.Event) histor
 	switch b := e.Body.(type) {
 	case *history.TaskScheduled:
 		r.closes = append(r.closes, b.Options.ScheduleToClose)
-		note, err := e.Note()
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		r.tasks, r.dated = append(r.tasks, b), append(r.dated, note.ClockRead != 0)
+		r.tasks = append(r.tasks, b)
 		fn, _ := r.registry.Activity(b.Name)
 		result, failure := fn(reprise.ContextWithAttempt(context.Background(), reprise.AttemptInfo{Tags: b.Tags}), b.Input)
 		if d := failure.HoldAll(); d > 0 {

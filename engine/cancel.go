@@ -66,7 +66,6 @@ func (h *Handle) RequestCancel(p *Promise, reason string) bool {
 		return false
 	}
 	h.decide(&history.SubOrchestrationInstanceCanceled{TaskID: p.id, Request: true, Reason: history.BriefReason(reason)})
-	h.x.notes.unnotedFailure = true
 	return true
 }
 
@@ -74,7 +73,6 @@ func (h *Handle) RequestCancel(p *Promise, reason string) bool {
 func (h *Handle) RequestTaskCancel(p *Promise, reason string, grace time.Duration) {
 	if h.checkUse("cancel"); !h.x.unwinding && h.x.pending[p.id] == p {
 		h.decide(&history.TaskCancelRequested{TaskID: p.id, Reason: history.BriefReason(reason), Grace: grace})
-		h.x.notes.unnotedFailure = true
 	}
 }
 

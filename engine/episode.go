@@ -122,7 +122,6 @@ func (x *Execution) settle(id int32, kind promiseKind, result history.Payload, f
 	}
 	delete(x.pending, id)
 	p.Result, p.Failure = result, failure
-	x.notes.unnotedFailure = x.notes.unnotedFailure || failure != nil
 	x.settled = append(x.settled, p)
 }
 

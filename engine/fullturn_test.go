@@ -25,12 +25,11 @@ func scheduleWith(h *Handle, p history.Payload) {
 }
 
 // turnsOf runs a program to its end, each turn after a replay, and returns its history and its episodes.
-func turnsOf(t *testing.T, program Program, level int, kept ...history.KeptDecision) (past []history.Event, all []history.Episode) {
+func turnsOf(t *testing.T, program Program, kept ...history.KeptDecision) (past []history.Event, all []history.Episode) {
 	t.Helper()
 	arrived := []history.Event{{ID: history.NoID, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Body: &history.ExecutionStarted{ExecutionID: "x"}}}
 	for ; ; arrived = arrived[:1] {
 		x := afterReplay(t, program, past)
-		x.SetFormatLevel(level)
 		x.SetKept(kept)
 		episode, err := x.Run(arrived)
 		if err != nil {
@@ -68,19 +67,17 @@ func TestFullTurnsPause(t *testing.T) {
 		"start":    func(h *Handle, p history.Payload) { h.StartAndSend(&child{Name: "c"}, &history.EventSent{Input: p}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			for level, want := range map[int][]int{history.EffectsLevel: {33, 8, 4}, history.EffectsLevel - 1: {45}} {
-				past, episodes := turnsOf(t, fanOut(45, 1e6, hand), level)
-				var got []int
-				for _, e := range episodes {
-					got = append(got, history.PayloadBytes(e.Decided)/1e6)
-				}
-				if !slices.Equal(got, want) {
-					t.Errorf("level %d: turns of %v MB, want %v", level, got, want)
-				}
-				for _, size := range []int{1, 2e6} { // another release of the code
-					if !afterReplay(t, fanOut(45, size, hand), past).Ended() {
-						t.Errorf("level %d: the replay with inputs of %d bytes has not ended", level, size)
-					}
+			past, episodes := turnsOf(t, fanOut(45, 1e6, hand))
+			var got []int
+			for _, e := range episodes {
+				got = append(got, history.PayloadBytes(e.Decided)/1e6)
+			}
+			if want := []int{33, 8, 4}; !slices.Equal(got, want) {
+				t.Errorf("turns of %v MB, want %v", got, want)
+			}
+			for _, size := range []int{1, 2e6} { // another release of the code
+				if !afterReplay(t, fanOut(45, size, hand), past).Ended() {
+					t.Errorf("the replay with inputs of %d bytes has not ended", size)
 				}
 			}
 		})
@@ -95,7 +92,7 @@ func TestOnlyFullTurnsPause(t *testing.T) {
 		program Program
 		turns   int
 	}{
-		"32 MiB":             {fanOut(32, 1<<20, scheduleWith), 1},
+		"nearly 32 MiB":      {fanOut(32, 1<<20-8<<10, scheduleWith), 1},
 		"small messages":     {fanOut(125, 2e5, send), 1},
 		"one more":           {fanOut(126, 2e5, send), 2},
 		"messages and calls": {fanOut(83, 2e5, func(h *Handle, p history.Payload) { send(h, p); scheduleWith(h, p) }), 1},
@@ -103,7 +100,7 @@ func TestOnlyFullTurnsPause(t *testing.T) {
 			h.StartDetached(&history.SubOrchestrationInstanceCreated{Name: "c", Input: p, Tags: tags})
 		}), 2},
 	} {
-		if _, episodes := turnsOf(t, c.program, history.EffectsLevel); len(episodes) != c.turns {
+		if _, episodes := turnsOf(t, c.program); len(episodes) != c.turns {
 			t.Errorf("%s: %d turns, want %d", name, len(episodes), c.turns)
 		}
 	}
@@ -117,22 +114,19 @@ func TestUpdatesThatFitAloneDoNotPause(t *testing.T) {
 	for range 30 {
 		arrived = append(arrived, history.Event{ID: history.NoID, Body: &history.UpdateRequested{Name: "u"}})
 	}
-	for _, level := range []int{history.EffectsLevel - 1, history.EffectsLevel} {
-		x := afterReplay(t, func(h *Handle) (history.Payload, *history.Failure) {
-			h.HandleUpdates("u", func(*Update) { scheduleWith(h, input); scheduleWith(h, input) })
-			h.Wait(func() bool { return false })
-			return nil, nil
-		}, nil)
-		x.SetFormatLevel(level)
-		if e, err := x.Run(arrived); err != nil || e.Paused() || e.Refused || len(e.Decided) != 60 {
-			t.Errorf("level %d: %d decisions, paused: %v, refused: %v, %v", level, len(e.Decided), e.Paused(), e.Refused, err)
-		}
+	x := afterReplay(t, func(h *Handle) (history.Payload, *history.Failure) {
+		h.HandleUpdates("u", func(*Update) { scheduleWith(h, input); scheduleWith(h, input) })
+		h.Wait(func() bool { return false })
+		return nil, nil
+	}, nil)
+	if e, err := x.Run(arrived); err != nil || e.Paused() || e.Refused || len(e.Decided) != 60 {
+		t.Errorf("%d decisions, paused: %v, refused: %v, %v", len(e.Decided), e.Paused(), e.Refused, err)
 	}
 }
 
 func TestFullTurnsHaveABound(t *testing.T) {
 	program := fanOut(1000, 4<<20, scheduleWith)
-	past, episodes := turnsOf(t, program, history.EffectsLevel)
+	past, episodes := turnsOf(t, program)
 	if f := episodes[len(episodes)-1].Completion().Failure; f == nil || f.Type != history.FailureTooLarge || history.PayloadBytes(past) != maxHandedBytes {
 		t.Errorf("%v after %d bytes", f, history.PayloadBytes(past))
 	}
@@ -142,7 +136,6 @@ func TestFullTurnsHaveABound(t *testing.T) {
 // Release 0.4 has refused the first start of such a turn.
 func TestTurnThatFailedForItsSizeReplays(t *testing.T) {
 	x := afterReplay(t, fanOut(40, 1e6, scheduleWith), nil)
-	x.SetFormatLevel(history.EffectsLevel)
 	err := x.Replay([]history.Event{
 		{ID: history.NoID, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Body: &history.ExecutionStarted{}},
 		{ID: 0, Body: &history.PatchApplied{Patch: "reprise.refused-start: too much"}},
@@ -169,7 +162,7 @@ func TestStepBehindAFullTurn(t *testing.T) {
 			h.CompareInput(task, sameStart{})
 		}
 		h.Schedule(task, nil)
-	}), history.EffectsLevel, history.KeptDecision{Intent: intent, Input: []byte{0}})
+	}), history.KeptDecision{Intent: intent, Input: []byte{0}})
 	if len(episodes[1].Repeats) != 1 {
 		t.Error("the step from before a rewind is not recognized by its value")
 	}

@@ -170,6 +170,7 @@ func essence(e history.Event) string {
 // newRandom returns an execution of a random program.
 func newRandom(program Program) *Execution {
 	x := New(program, Identity{})
+	x.LetFail(true)
 	x.SetLocalRunner(func(task LocalTask) (history.Payload, *history.Failure, error) {
 		if task.ID%4 == 3 {
 			return nil, &history.Failure{Message: fmt.Sprint("lf", task.ID)}, nil
@@ -400,6 +401,7 @@ func TestQueuesAreDropped(t *testing.T) {
 		return nil, nil
 	}, Identity{})
 	defer unload(x)
+	x.LetFail(true) // it ends in a deadlock
 	events := []history.Event{
 		{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}},
 		{ID: history.NoID, Time: began, Body: &history.ExecutionStarted{}},

@@ -198,7 +198,6 @@ func (h *Handle) Cancel(p *Promise, reason string) {
 	default:
 		h.decide(&history.TaskCanceled{TaskID: p.id, Reason: history.BriefReason(reason)})
 	}
-	h.x.notes.unnotedFailure = h.x.notes.unnotedFailure || p.kind != timerPromise && p.kind != lockPromise
 	delete(h.x.pending, p.id)
 }
 

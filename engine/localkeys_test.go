@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// keysAt runs steps at a format level, and returns their keys. "local" uses its key, and "activity" is only started.
-func keysAt(t *testing.T, level int, steps string) (keys []string) {
+// keysOf runs steps, and returns their keys. "local" uses its key, and "activity" is only started.
+func keysOf(t *testing.T, steps string) (keys []string) {
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
 		for step := range strings.FieldsSeq(steps) {
 			if step == "local" {
@@ -20,7 +20,6 @@ func keysAt(t *testing.T, level int, steps string) (keys []string) {
 		}
 		return nil, nil
 	}, Identity{Instance: "i", Execution: "x"})
-	x.SetFormatLevel(level)
 	x.SetLocalRunner(func(task LocalTask) (history.Payload, *history.Failure, error) {
 		if task.Uncommitted {
 			return nil, nil, ErrCommitFirst
@@ -37,15 +36,15 @@ func keysAt(t *testing.T, level int, steps string) (keys []string) {
 	return keys
 }
 
-func TestLocalKeysDoNotDependOnTheLevel(t *testing.T) {
-	const steps = "activity local local local"
-	if below, above := keysAt(t, history.EffectsLevel-1, steps), keysAt(t, history.EffectsLevel, steps); len(below) != 4 || !slices.Equal(below, above) {
-		t.Errorf("the keys are %q below the level, and %q above it", below, above)
+// Release 0.4 made no pause before a local activity, and has handed out these keys.
+func TestLocalKeysDoNotCountPauses(t *testing.T) {
+	if got, want := keysOf(t, "activity local local local"), []string{"x/0", "x/1", "x/2", "x/3"}; !slices.Equal(got, want) {
+		t.Errorf("the keys are %q, want %q", got, want)
 	}
 }
 
 func TestLocalActivitiesTakeNoKeyOfAnActivity(t *testing.T) {
-	keys := keysAt(t, history.EffectsLevel, "local local activity local local activity activity local")
+	keys := keysOf(t, "local local activity local local activity activity local")
 	if distinct := slices.Compact(slices.Sorted(slices.Values(keys))); len(distinct) != 8 {
 		t.Errorf("the keys are %q", keys)
 	}

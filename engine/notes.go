@@ -37,12 +37,9 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	// unnotedRead is the [history.Note].ClockRead that no decision has got yet. unnotedFailure makes the next one Guarded.
-	unnotedRead    int64
-	unnotedFailure bool
-	acted          bool             // a step or a message was decided
-	inSaga         bool             // a saga has begun a step
-	queueAge       history.QueueAge // of the child that is being started
+	acted        bool             // a step or a message was decided
+	inSaga       bool             // a saga has begun a step
+	queueAge     history.QueueAge // of the child that is being started
 	// gaveUp and woundDown are the positions of the episodes in which the last [Handle.WindDown] began and ended.
 	gaveUp, woundDown int64
 	// acts counts the steps and messages that are no undo. cleanedUp is the last episode that has ended a WindDown with any.
@@ -61,9 +58,6 @@ func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
 		h.x.kept.times.add(h.x.now)
-	}
-	if !h.x.readOnly {
-		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
 }
@@ -139,7 +133,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
+			e.Extra = history.Note{Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
 	}
@@ -164,17 +158,13 @@ func (x *Execution) annotate(e *history.Event) {
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
 	task, _ := e.Body.(*history.TaskScheduled)
-	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
 	unlisted := task != nil && x.current.unlisted == task && writes
 	x.current.unlisted = nil
-	clockRead, guarded := x.notes.unnotedRead, x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted
+	guarded := writes && !x.notes.acted // without that note, a node of release 0.6 would allow any fork
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
-	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
-		clockRead, guarded = 0, false
-	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && !guarded && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -184,7 +174,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, Recalled: recalled}, maxMissingBytes
 	if note.Guarded, note.Unlisted = guarded, unlisted; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}

@@ -142,6 +142,7 @@ func (s *story) print(format string, args ...any) { fmt.Fprintf(&s.out, format+"
 //go:noinline
 func (s *story) load(program string, say func(string, ...any)) *Execution {
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
+		h.x.LetFail(true) // the stories show what a panic does once an operator lets it fail
 		loud := func(format string, args ...any) {
 			if h.x.unwinding || !h.Quiet() {
 				say("  code: "+format, args...)

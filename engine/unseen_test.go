@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// inEdition2 returns an execution of code that can wait for events by name.
-func inEdition2(t *testing.T, code func(h *Handle, await func(string))) *Execution {
+// awaitingEvents returns an execution of code that can wait for events by name.
+func awaitingEvents(t *testing.T, code func(h *Handle, await func(string))) *Execution {
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
 		h.BeginEdition(2)
 		code(h, func(name string) {
@@ -18,7 +18,6 @@ func inEdition2(t *testing.T, code func(h *Handle, await func(string))) *Executi
 		})
 		return nil, nil
 	}, Identity{})
-	x.SetFormatLevel(history.EditionLevel)
 	t.Cleanup(func() {
 		closed := make(chan struct{})
 		go func() {
@@ -43,7 +42,7 @@ func TestStartCountsWhileItsMessageWaits(t *testing.T) {
 	arrived := episodeWith(&history.ExecutionStarted{}, &history.EventRaised{Name: "stray"}, &history.EventRaised{Name: "say"})
 	start := history.Note{With: &history.ExecutionStarted{Input: make([]byte, 1000)}}.Extra()
 	arrived[3].Extra = start
-	live, replayed := inEdition2(t, code), inEdition2(t, code)
+	live, replayed := awaitingEvents(t, code), awaitingEvents(t, code)
 	first, err := live.Run(arrived)
 	if err != nil || first.Unseen.Len() != 2 {
 		t.Fatalf("%d are unseen: %v", first.Unseen.Len(), err)
@@ -78,7 +77,7 @@ func TestWaitingUpdateWithAStartOutlastsItsHandler(t *testing.T) {
 		&history.UpdateRequested{Name: "ask", Request: "without"}, &history.EventRaised{Name: "go"})
 	arrived := slices.Clone(recorded)
 	arrived[2].Extra = history.Note{With: &history.ExecutionStarted{}}.Extra()
-	episode, err := inEdition2(t, code).Run(arrived)
+	episode, err := awaitingEvents(t, code).Run(arrived)
 	if err != nil || len(episode.Decided) != 3 {
 		t.Fatalf("it decides %v: %v", episode.Decided, err)
 	}
@@ -87,7 +86,7 @@ func TestWaitingUpdateWithAStartOutlastsItsHandler(t *testing.T) {
 			t.Errorf("the update %s a start gets %v", reply.Request, reply.Failure)
 		}
 	}
-	if err := inEdition2(t, code).Replay(slices.Concat(recorded, episode.Decided)); err != nil {
+	if err := awaitingEvents(t, code).Replay(slices.Concat(recorded, episode.Decided)); err != nil {
 		t.Error(err)
 	}
 }

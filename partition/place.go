@@ -121,9 +121,6 @@ func (r *Record) AwaitsPlace() bool {
 // IsStopped reports whether neither a turn nor an attempt of an activity may begin.
 func (r *Record) IsStopped() bool { return r.IsSuspended() || r.AwaitsPlace() }
 
-// MayBeRefused reports whether the starting code must expect that the queue refuses it.
-func MayBeRefused(e *history.QueueEntry) bool { return e.Limits == nil || e.Limits.MayRefuse() }
-
 // MessageToQueue returns a message from an instance to the owner of its queue.
 func MessageToQueue(a Address, body *history.QueueMessage, now time.Time) OutboxMessage {
 	return OutboxMessage{Hub: a.Hub, From: a.ID, To: history.QueueOwner(body.Entry.Queue), Event: arrivedEvent(now, body)}

@@ -2,7 +2,6 @@ package reprisevet
 
 import (
 	"cmp"
-	"fmt"
 	"go/ast"
 	"go/types"
 	"slices"
@@ -12,25 +11,18 @@ import (
 )
 
 // Analyzer reports code in orchestrators, and in the functions that they call, that may decide
-// differently on replay. It has the flag "edition"; see [ForEdition].
-var Analyzer = ForEdition(0)
-
-// ForEdition returns an analyzer for the programs of an edition. From edition 2 on, it also reports code that goes
-// wrong after a cancellation. It fails for an edition that this release does not have.
-func ForEdition(edition int) *analysis.Analyzer {
-	a := &analysis.Analyzer{
-		Name: "reprisevet",
-		Doc: `find code in orchestrators that may decide differently on replay
+// differently on replay, or that goes wrong after a cancellation.
+var Analyzer = &analysis.Analyzer{
+	Name: "reprisevet",
+	Doc: `find code in orchestrators that may decide differently on replay
 
 It reports the clock, goroutines, channels, locks, random numbers, the order of
 maps, I/O, the environment, global variables that change, and contexts.
+It also reports code that goes wrong after a cancellation.
 To accept a finding, write "` + directive + ` REASON" on or above its line.`,
-		URL:       "https://" + reprisePath + "/blob/main/docs/develop/analyzer.md",
-		FactTypes: []analysis.Fact{new(summary)},
-		Run:       func(pass *analysis.Pass) (any, error) { return run(pass, edition) },
-	}
-	a.Flags.IntVar(&edition, "edition", edition, "the edition of the program; 2 also reports code that goes wrong after a cancellation")
-	return a
+	URL:       "https://" + reprisePath + "/blob/main/docs/develop/analyzer.md",
+	FactTypes: []analysis.Fact{new(summary)},
+	Run:       run,
 }
 
 // checker analyzes one package. It is not safe for concurrent use.
@@ -47,10 +39,7 @@ type checker struct {
 	written map[*types.Var]ast.Node
 }
 
-func run(pass *analysis.Pass, edition int) (any, error) {
-	if edition < 0 || edition > 2 {
-		return nil, fmt.Errorf("edition %d: this release has the editions 0 to 2", edition)
-	}
+func run(pass *analysis.Pass) (any, error) {
 	if isStandard(pass) || pass.Pkg.Path() == reprisePath {
 		return nil, nil
 	}
@@ -75,7 +64,7 @@ func run(pass *analysis.Pass, edition int) (any, error) {
 		}
 		c.export(u)
 	}
-	if edition >= 2 && !c.library {
+	if !c.library {
 		c.checkCancellations()
 	}
 	return nil, nil

@@ -17,7 +17,7 @@ import (
 func TestSamples(t *testing.T) {
 	dose.FullOnly(t, "loads all dependencies of the samples from source")
 	const samples = "./reprisevet/testdata/"
-	results := analysistest.Run(withoutFacts{t}, "..", Analyzer, samples+"wrong", samples+"right", samples+"shop")
+	results := analysistest.Run(withoutFacts{t}, "..", Analyzer, samples+"wrong", samples+"right", samples+"shop", samples+"canceled")
 	for _, result := range results {
 		for _, imported := range result.Pass.Pkg.Imports() {
 			if imported.Path() == reprisePath {
@@ -28,15 +28,6 @@ func TestSamples(t *testing.T) {
 		}
 	}
 	t.Error("no sample imports package reprise")
-}
-
-func TestEdition2(t *testing.T) {
-	dose.FullOnly(t, "loads all dependencies of the samples from source")
-	a := ForEdition(0)
-	if err := a.Flags.Set("edition", "2"); err != nil {
-		t.Fatal(err)
-	}
-	analysistest.Run(withoutFacts{t}, "..", a, "./reprisevet/testdata/edition2")
 }
 
 // withoutFacts lets the samples state only their findings, and not the summary of each function.
@@ -80,7 +71,7 @@ func method(pkg *types.Package, owner, name string) (found types.Object) {
 
 // checkMethods makes the author of a new method of Orchestration decide whether it is durable.
 func checkMethods(t *testing.T, reprise *types.Package) {
-	anyOrder := strings.Fields(`Canceled DeleteTag Edition ExecutionID HistoryLength InstanceID Log MessageTags Now Parent Scope
+	anyOrder := strings.Fields(`Canceled DeleteTag ExecutionID HistoryLength InstanceID Log MessageTags Now Parent Scope
 		SetCustomStatus SetTag Shielded ShouldContinueAsNew Tags TaskHub Version WithTimerName`)
 	for m := range reprise.Scope().Lookup("Orchestration").Type().(*types.Named).Methods() {
 		if m.Exported() && isDurable(m) == slices.Contains(anyOrder, m.Name()) {

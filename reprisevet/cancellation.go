@@ -5,15 +5,17 @@ import (
 	"go/token"
 	"go/types"
 	"slices"
+	"strings"
 )
 
-// These are the checks of edition 2. They find code that replays, but goes wrong after a cancellation or a failure.
-// Each looks at one function, so they need no summaries.
+// These checks find code that replays, but goes wrong after a cancellation or a failure.
+// Each looks at one function, so they need no summaries. They leave test files alone, which often ignore errors on purpose.
 
 var (
 	// waits return an error if what they wait for has not happened.
 	waits = names{reprisePath: "Race First Any WithTimeout Event.Await Orchestration.Sleep* Orchestration.WaitUntil " +
-		"Channel.Receive Channel.Send Mutex.Lock Semaphore.Acquire WaitGroup.Wait"}
+		"Channel.Receive Channel.Send Mutex.Lock Semaphore.Acquire WaitGroup.Wait",
+		reprisePath + "/oldruns": "Select"}
 	// waitFutures return the future of such a wait.
 	waitFutures = names{reprisePath: "Orchestration.Timer Event.Receive Update.Receive"}
 	// blocks have an effect only on what their function does with its own orchestration.
@@ -21,7 +23,7 @@ var (
 	// steps are refused in a canceled scope.
 	steps = names{reprisePath: "Activity.Call Activity.Start Orchestrator.Call Orchestrator.Start Operation.Call Operation.Start"}
 	// inAnyScope are the durable calls for which an outer orchestration is no mistake.
-	inAnyScope = names{reprisePath: "Future.* AwaitEnd Saga.* Orchestration.Cancel Orchestration.NewID Orchestration.Rand " +
+	inAnyScope = names{reprisePath: "Future.* Saga.* Orchestration.Cancel Orchestration.NewID Orchestration.Rand " +
 		"Orchestration.Patched Orchestration.DeprecatePatch Orchestrator.ContinueAsNew Event.Send Event.TryReceive Operation.Signal Stream.*"}
 )
 
@@ -34,6 +36,9 @@ type site struct {
 
 func (c *checker) checkCancellations() {
 	for _, file := range c.pass.Files {
+		if strings.HasSuffix(c.pass.Fset.File(file.Pos()).Name(), "_test.go") {
+			continue
+		}
 		ast.PreorderStack(file, nil, func(n ast.Node, around []ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok && !c.ignored.cover(call.Pos()) {
 				c.checkCall(site{call, c.named(call.Fun), around})
@@ -50,16 +55,12 @@ func (c *checker) checkCall(s site) {
 	switch block, outer := c.outerOrchestration(s); {
 	case outer != nil:
 		report(outerScope, outer.Name+" in "+block.Name())
-	case isAPI(s.callee, "Select") && !c.heedsCancellation(s):
-		report(uncheckedSelect, shownName(s.callee))
 	case c.isWait(s) && s.dropsError() && !c.endsFunction(s) && !c.heedsCancellation(s):
 		report(droppedError, shownName(s.callee))
 	case steps.has(s.callee) && c.isDeferred(s) && !c.isShielded(s):
 		report(unshieldedCleanup, shownName(s.callee))
 	case isAPI(s.callee, "Saga.Compensate") && c.isDeferred(s) && c.missesResult(s):
 		report(otherError, shownName(s.callee))
-	case isAPI(s.callee, "Saga.Add"):
-		report(unlistedUndo, shownName(s.callee))
 	}
 }
 
@@ -89,7 +90,7 @@ func (c *checker) givenTo(s site, i int) types.Object {
 func (c *checker) isShielded(s site) bool {
 	for i, n := range slices.Backward(s.around) {
 		if c.isOrchestrator(n) {
-			return isAPI(c.givenTo(s, i), "Orchestration.Shielded Saga.Add Saga.OnFailure")
+			return isAPI(c.givenTo(s, i), "Orchestration.Shielded Saga.OnFailure")
 		}
 	}
 	return false

@@ -13,5 +13,5 @@
 //  4. hazards.go: what does it do that an orchestrator must not do?
 //
 // The hazards of orchestrators are then reported, unless a directive covers them (ignore.go).
-// cancellation.go has the further checks of edition 2.
+// cancellation.go has the checks for code that goes wrong after a cancellation.
 package reprisevet

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// kind is a way to break the rule of replay, or a mistake that edition 2 looks for.
+// kind is a way to break the rule of replay, or a mistake that shows after a cancellation.
 // Kinds are bits, so a kind can also be a set.
 type kind uint32
 
@@ -26,12 +26,10 @@ const (
 	lock
 	global
 	smuggledContext
-	uncheckedSelect
 	droppedError
 	outerScope
 	unshieldedCleanup
 	otherError
-	unlistedUndo
 )
 
 // libraryKinds is what counts in a library. Its locks, channels and global variables nearly always
@@ -46,7 +44,7 @@ var wording = map[kind]struct{ problem, advice string }{
 	sleep:           {"waits in real time", "use o.Sleep or o.Timer"},
 	goroutine:       {"starts a goroutine", "use o.Go, reprise.WaitGroup or reprise.Map"},
 	channel:         {"uses a Go channel", "use reprise.Channel, or a reprise.Event for data from outside"},
-	selection:       {"selects on Go channels", "use reprise.Select, reprise.First or reprise.WithTimeout"},
+	selection:       {"selects on Go channels", "use reprise.Race, reprise.First or reprise.WithTimeout"},
 	random:          {"draws random numbers", "use o.Rand() or o.NewID(), or an activity for secrets"},
 	mapOrder:        {"depends on the order of a map", "use slices.Sorted(maps.Keys(m))"},
 	network:         {"uses the network", "use an activity or package durablehttp"},
@@ -57,12 +55,10 @@ var wording = map[kind]struct{ problem, advice string }{
 	global:          {"uses a global variable that changes", "use a local variable, the input, or a reprise.Entity for shared state"},
 	smuggledContext: {"uses a context.Context", "use o.Scope, o.Within or o.Canceled, or an activity, which gets its own context"},
 
-	uncheckedSelect:   {"takes a cancellation for a case", "use reprise.Race, and return its error"},
 	droppedError:      {"goes on after a wait that may have failed", "return the error, because a cancellation also ends the wait"},
 	outerScope:        {"uses the orchestration from outside a block", "use the parameter of the block's function"},
 	unshieldedCleanup: {"defers a step that a cancellation refuses", "call it in o.Shielded, or use a reprise.Saga"},
 	otherError:        {"hides its error from its saga", "pass the address of the function's named result"},
-	unlistedUndo:      {"registers an undo that its status cannot name after a termination", "use Saga.OnFailure"},
 }
 
 // hazard is something that an orchestrator must not do. Its fields are exported for encoding/gob.

@@ -153,9 +153,6 @@ func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
 	if s.Runs != 0 {
 		add("runs", strconv.FormatInt(s.Runs, 10))
 	}
-	if s.KeepLastResult {
-		words = append(words, "--keep-last-result")
-	}
 	add("description", s.Description)
 	for _, key := range slices.Sorted(maps.Keys(s.Tags)) {
 		add("tag", key+"="+s.Tags[key])

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/historyfile"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
@@ -33,7 +32,7 @@ func TestEachRowHasHistoriesThatReplay(t *testing.T) {
 	}
 }
 
-// replayed replays a stored history with code of each edition. It returns the decisions other than patches.
+// replayed replays a stored history. It returns the decisions other than patches.
 func replayed(t *testing.T, s scene, name string, with bool) (decisions []string) {
 	file := fileOf(name, with)
 	data, err := os.ReadFile(file)
@@ -44,14 +43,12 @@ func replayed(t *testing.T, s scene, name string, with bool) (decisions []string
 	if err != nil {
 		t.Fatal(err)
 	}
-	for edition := range patches.NewestEdition + 1 {
-		p, err := replay.NewPlayer(s.registry(reprise.Edition(edition)), engine.Identity{}, program.Name(), "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(p.Replay(t.Context(), events), p.CheckEnd(), p.Close(t.Context())); err != nil {
-			t.Errorf("%s with code of edition %d: %v", file, edition, err)
-		}
+	p, err := replay.NewPlayer(s.registry(), engine.Identity{}, program.Name(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(p.Replay(t.Context(), events), p.CheckEnd(), p.Close(t.Context())); err != nil {
+		t.Errorf("%s: %v", file, err)
 	}
 	found := false
 	for _, e := range events {
@@ -71,7 +68,7 @@ func replayed(t *testing.T, s scene, name string, with bool) (decisions []string
 
 // Tests may spell a name, to show that it stays.
 func TestOnlyTheTableSpellsNames(t *testing.T) {
-	own := regexp.MustCompile(`(Patched\(|PatchedFrom\([\w.]+, |Corrected\(|Patch: +)"reprise\.`)
+	own := regexp.MustCompile(`(Patched\(|Corrected\(|Patch: +)"reprise\.`)
 	root := os.DirFS("../..")
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {

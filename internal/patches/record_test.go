@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
 var record = flag.Bool("record", false, "write the histories that testdata lacks; a stored one never changes")
@@ -52,14 +53,14 @@ func (s scene) store(name string, with bool) error {
 		return nil
 	}
 	row := patches.Table[name]
-	level := max(row.Level, history.EffectsLevel)
-	if !with && row.Level > 0 {
-		level = row.Level - 1
-	} else if !with {
+	if !with {
 		patches.Table[name] = patches.Row{Level: math.MaxInt}
 		defer func() { patches.Table[name] = row }()
 	}
-	events, err := s.run(level)
+	if row.Edition > 0 { // only the old rules record it
+		s.recordedWith = append(s.recordedWith, oldrules.Option())
+	}
+	events, err := s.run()
 	if err != nil {
 		return err
 	}
@@ -81,15 +82,16 @@ func (s scene) store(name string, with bool) error {
 }
 
 // run runs a scene to its end. It gives the oldest open decision its outcome, and fires a timer only if there is no other.
-func (s scene) run(level int) (all []history.Event, _ error) {
+func (s scene) run() (all []history.Event, _ error) {
 	code, err := s.registry(s.recordedWith...).OrchestratorOf(program.Name(), "")
 	if err != nil {
 		return nil, err
 	}
 	x := engine.New(code, engine.Identity{Hub: "default", Instance: "i", Execution: "00ff"})
-	x.SetFormatLevel(level)
+	x.SetFormatLevel(history.NewestLevel)
 	x.RefuseStart(s.refusal)
 	x.SetOverrun(s.overrun)
+	x.LetFail(true)
 	x.SetLocalRunner(func(engine.LocalTask) (history.Payload, *history.Failure, error) { return nil, nil, nil })
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	next := append([]history.Body{&history.ExecutionStarted{Name: program.Name(), ExecutionID: "00ff"}}, s.messages...)

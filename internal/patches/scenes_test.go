@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 // scene is a program that records a row of the table. For a correction, it must decide something else without that.
@@ -130,7 +131,7 @@ var scenes = map[string]scene{
 		return errors.Join(o.WaitUntilCanceled(), show(o, errors.Is(errorOf(charge.Call(o, 1)), reprise.ErrNotBegun)))
 	}},
 	patches.UndoRefusesSteps: {code: inSaga(func(o *reprise.Orchestration, saga *reprise.Saga) error {
-		saga.Add("slow", func(o *reprise.Orchestration) error { return o.Sleep(time.Hour) })
+		saga.OnFailure(o, "slow", func(o *reprise.Orchestration) error { return o.Sleep(time.Hour) })
 		o.Go(func(o *reprise.Orchestration) { must(show(o, o.Sleep(time.Minute) == nil && pay(o, saga) == nil)) })
 		return errors.Join(o.Sleep(time.Second), errors.New("sold out"))
 	})},
@@ -147,10 +148,16 @@ var scenes = map[string]scene{
 		_, err := durablehttp.JSON[int, int](o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge"}, 1)
 		return show(o, errors.Is(err, reprise.ErrOutcomeUnknown))
 	}},
+	patches.SelectReportsCancellation: {messages: canceled, code: func(o *reprise.Orchestration) error {
+		first, err := oldruns.Select(o, yes.Receive(o), o.Timer(time.Hour))
+		return errors.Join(err, show(o, first))
+	}},
 
-	patches.Edition: {marker: true, recordedWith: []reprise.RegistryOption{reprise.Edition(2)}, code: func(o *reprise.Orchestration) error { return show(o, o.Edition()) }},
+	patches.Edition: {marker: true, code: func(o *reprise.Orchestration) error {
+		return show(o, map[bool]int{true: 1, false: 2}[oldruns.HasOldRules(o)])
+	}},
 	patches.RefusedUpdate: {
-		marker: true, recordedWith: []reprise.RegistryOption{reprise.Edition(2)}, messages: []history.Body{&history.UpdateRequested{Request: "r", Name: "bid"}},
+		marker: true, messages: []history.Body{&history.UpdateRequested{Request: "r", Name: "bid"}},
 		code: func(o *reprise.Orchestration) error {
 			bid, closed := reprise.NewUpdate[int, int]("bid"), error(nil)
 			bid.Check(o, func(int) error { return closed })
@@ -167,7 +174,7 @@ var scenes = map[string]scene{
 	}},
 	patches.RefusedStart: {marker: true, refusal: "too much", code: charges()},
 	patches.Overrun: {
-		marker: true, recordedWith: []reprise.RegistryOption{reprise.Edition(2)}, overrun: &history.Failure{Type: history.FailureFlooded, Message: "too many"},
+		marker: true, overrun: &history.Failure{Type: history.FailureFlooded, Message: "too many"},
 		code: inSaga(func(o *reprise.Orchestration, saga *reprise.Saga) error {
 			return errorOf(reprise.Step(o, saga, charge, refund, 1).Await(o))
 		}),

@@ -12,22 +12,17 @@ import (
 // golangci-lint finds a plugin only if importing it registers it.
 func init() { register.Plugin(reprisevet.Analyzer.Name, newPlugin) }
 
-type plugin struct {
-	Edition int `json:"edition"`
-}
+type plugin struct{}
 
 func newPlugin(settings any) (register.LinterPlugin, error) {
 	p, err := register.DecodeSettings[plugin](settings)
 	if err != nil {
-		return nil, fmt.Errorf("reprisevet has only the setting edition: %w", err)
+		return nil, fmt.Errorf("reprisevet has no settings; remove them: %w", err)
 	}
 	return p, nil
 }
 
-func (p plugin) BuildAnalyzers() ([]*analysis.Analyzer, error) {
-	if p.Edition != 0 {
-		return []*analysis.Analyzer{reprisevet.ForEdition(p.Edition)}, nil
-	}
+func (plugin) BuildAnalyzers() ([]*analysis.Analyzer, error) {
 	return []*analysis.Analyzer{reprisevet.Analyzer}, nil
 }
 

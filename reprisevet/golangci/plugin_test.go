@@ -24,13 +24,3 @@ func TestPluginHasTheDocumentedName(t *testing.T) {
 		t.Errorf("got the analyzers %v, %v; want reprisevet", got, err)
 	}
 }
-
-func TestPluginPassesTheEditionOn(t *testing.T) {
-	p, err := newPlugin(map[string]any{"edition": 2})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := p.BuildAnalyzers(); err != nil || got[0].Flags.Lookup("edition").Value.String() != "2" {
-		t.Errorf("got the analyzers %v, %v; want one for edition 2", got, err)
-	}
-}

@@ -54,7 +54,7 @@ func TestActivityOptions(t *testing.T) {
 			lines = append(lines, history.Describe(e))
 		}
 	}
-	want := `#0 TaskScheduled "act" input=1 heartbeat=1s schedule-to-start=1m0s schedule-to-close=1h0m0s at-most-once priority=-7 fairness="t1" nodes="gpu=true,zone="`
+	want := `#1 TaskScheduled "act" input=1 heartbeat=1s schedule-to-start=1m0s schedule-to-close=1h0m0s at-most-once priority=-7 fairness="t1" nodes="gpu=true,zone="`
 	if len(lines) != 1 || lines[0] != want {
 		t.Errorf("%q, want %s", lines, want)
 	}
@@ -154,7 +154,7 @@ func TestLocalRetries(t *testing.T) {
 	if output(t, r) != `"at last"` {
 		t.Errorf("%s", r.end.Result)
 	}
-	if got := strings.Join(seen, "; "); got != "key 0 attempt 1; key 0 attempt 2; key 0 attempt 3" {
+	if got := strings.Join(seen, "; "); got != "key 1 attempt 1; key 1 attempt 2; key 1 attempt 3" {
 		t.Errorf("ran %s", got)
 	}
 	failed := both(t, func() *reprise.Registry {
@@ -180,7 +180,7 @@ func TestRetry(t *testing.T) {
 	}
 	want := &history.RetryPolicy{MaxAttempts: 2, First: time.Second, Backoff: 1, MaxInterval: time.Hour, Total: time.Hour, NonRetryable: []string{"test.gone"}}
 	for _, e := range r.recorded {
-		if b, ok := e.Body.(*history.TaskScheduled); ok && e.ID == 1 && !reflect.DeepEqual(b.Retry, want) {
+		if b, ok := e.Body.(*history.TaskScheduled); ok && e.ID == 2 && !reflect.DeepEqual(b.Retry, want) {
 			t.Errorf("policy %+v", b.Retry)
 		}
 	}
@@ -205,7 +205,7 @@ func TestRetryWith(t *testing.T) {
 	}
 }
 
-// A retry handler may cancel the future that it decides about.
+// A retry handler may cancel the future that it decides about. The call still returns what has happened.
 func TestRetryWithCancels(t *testing.T) {
 	r := both(t, with(func(o *reprise.Orchestration, _ int) (any, error) {
 		var f reprise.Future[reprise.None]
@@ -214,7 +214,7 @@ func TestRetryWithCancels(t *testing.T) {
 			return time.Minute, false
 		}))
 		_, err := f.Await(o)
-		return errors.Is(err, reprise.ErrCanceled), nil
+		return errors.Is(err, errGone), nil
 	}), "test", "1")
 	if got := output(t, r); got != "true" {
 		t.Errorf("%s\n%s", got, r.history())

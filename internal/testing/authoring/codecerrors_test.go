@@ -52,21 +52,25 @@ func (c *spellCodec) Decode(data []byte, v any) error {
 }
 
 // advance replays a history, and adds an episode if something arrives.
-func advance(r *reprise.Registry, level int, past []history.Event, arrived ...history.Body) ([]history.Event, error) {
+func advance(r *reprise.Registry, past []history.Event, arrived ...history.Body) ([]history.Event, error) {
+	return advanceWith(func(*engine.Execution) {}, r, past, arrived...)
+}
+
+// letFail lets a panic fail the run, as after "reprise let-fail".
+func letFail(x *engine.Execution) { x.LetFail(true) }
+
+func advanceWith(prepare func(*engine.Execution), r *reprise.Registry, past []history.Event, arrived ...history.Body) ([]history.Event, error) {
 	program, err := r.OrchestratorOf("test", "")
 	if err != nil {
 		return nil, err
 	}
 	x := engine.New(program, engine.Identity{})
 	defer unload(x)
-	x.SetFormatLevel(level)
+	prepare(x)
 	if err := x.Replay(past); err != nil || len(arrived) == 0 {
 		return past, err
 	}
-	events := []history.Event{{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}}}
-	for _, b := range arrived {
-		events = append(events, history.Event{ID: history.NoID, Time: began, Body: b})
-	}
+	events := storedTurn(arrived...)
 	episode, err := x.Run(events)
 	return slices.Concat(past, events, episode.Decided), err
 }
@@ -102,17 +106,17 @@ func TestReplaySeesWhatTheFirstRunSaw(t *testing.T) {
 			spells = append(spells, spellCodec{good, bad, false}, spellCodec{good, bad, true})
 		}
 	}
-	refusal := &history.TaskFailed{Failure: reprise.FailureOf(reprise.JSON, &declined{"no funds"})}
+	refusal := &history.TaskFailed{TaskID: 1, Failure: reprise.FailureOf(reprise.JSON, &declined{"no funds"})}
 	for _, first := range spells {
 		*codec, seen = first, ""
-		past, err := advance(r, history.EffectsLevel, nil, startOfTest, refusal, numberIs("1"), numberIs("2"), numberIs(`"bad"`))
+		past, err := advance(r, nil, startOfTest, refusal, numberIs("1"), numberIs("2"), numberIs(`"bad"`))
 		want := seen
 		if err != nil || first.bad == 1000 && !first.panics && !strings.Contains(want, "is busy true") {
 			t.Fatalf("the first run with %+v: %v\n%s", first, err, want)
 		}
 		for _, later := range spells {
 			*codec, seen = later, ""
-			_, err := advance(r, history.EffectsLevel, past)
+			_, err := advance(r, past)
 			if _, waits := errors.AsType[*codecs.Error](err); (!waits || later.bad < 3) && (err != nil || seen != want) {
 				t.Fatalf("the first run with %+v saw\n%s\nthe replay with %+v: %v\n%s", first, want, later, err, seen)
 			}
@@ -134,7 +138,7 @@ func countsErrors[T any](opts ...reprise.RegistryOption) *reprise.Registry {
 
 func patchesIn(events []history.Event) (patches []string) {
 	for _, e := range events {
-		if p, ok := e.Body.(*history.PatchApplied); ok {
+		if p, ok := e.Body.(*history.PatchApplied); ok && history.EditionOf(p) == 0 {
 			patches = append(patches, p.Patch)
 		}
 	}
@@ -143,9 +147,9 @@ func patchesIn(events []history.Event) (patches []string) {
 
 func wantEnd(t *testing.T, r *reprise.Registry, past []history.Event, last history.Body, result string, patches ...string) []history.Event {
 	t.Helper()
-	all, err := advance(r, history.EffectsLevel, past, last)
+	all, err := advance(r, past, last)
 	if err == nil {
-		_, err = advance(r, history.EffectsLevel, all)
+		_, err = advance(r, all)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -160,14 +164,14 @@ func wantEnd(t *testing.T, r *reprise.Registry, past []history.Event, last histo
 func TestCodecErrorsInOlderHistories(t *testing.T) {
 	codec := new(spellCodec)
 	r := countsErrors[int](reprise.WithCodec(codec))
-	withError, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs(`"bad"`))
+	withError := storedTurn(startOfTest, numberIs(`"bad"`))
 	wantEnd(t, r, withError, numberIs("2"), "1", "reprise.codec-errors-are-recorded-from-here")
 
-	without, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs("1"))
+	without := storedTurn(startOfTest, numberIs("1"))
 	*codec = spellCodec{good: 1, bad: 3}
 	all := wantEnd(t, r, without, numberIs("2"), "1", "reprise.codec-errors-are-recorded", "reprise.codec-error d3954ae9-1 042365a0 43466bde: get the key: the key service is busy")
 	*codec = spellCodec{bad: 3}
-	if _, err := advance(r, history.EffectsLevel, all); !errors.As(err, new(*codecs.Error)) {
+	if _, err := advance(r, all); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has believed an error in the older part: %v", err)
 	}
 	wantEnd(t, countsErrors[int](), withError, numberIs(`"bad"`), "2")
@@ -180,10 +184,9 @@ func TestOneofsInOlderHistories(t *testing.T) {
 		t.Fatalf("encoded as %q, %v", data, err)
 	}
 	fresh := numberIs(string(data))
-	// Like release 0.4, a program that lacks the oneof records no patch.
-	past, _ := advance(countsErrors[struct{}](), 0, nil, startOfTest, old)
+	past := storedTurn(startOfTest, old)
 	wantEnd(t, r, past, fresh, "1")
-	past, _ = advance(countsErrors[struct{}](), 0, nil, startOfTest, fresh)
+	past = storedTurn(startOfTest, fresh)
 	wantEnd(t, r, past, fresh, "0")
 	wantEnd(t, r, past, old, "0", "reprise.decodes-oneofs")
 }
@@ -205,11 +208,11 @@ func TestOneofsInOlderHistoriesOfACustomCodec(t *testing.T) {
 	type message = *durabletask.PurgeInstancesRequest
 	const text = `v1:{"Request":{"InstanceId":"a"}}`
 	codec, old, fresh := reprise.WithCodec(prefixCodec{reprise.JSON}), numberIs(text), numberIs(text+"\t")
-	past, _ := advance(countsErrors[struct{}](codec), 0, nil, startOfTest, old)
+	past := storedTurn(startOfTest, old)
 	wantEnd(t, countsErrors[message](codec), past, fresh, "1", "reprise.codec-errors-are-recorded-from-here")
 	withoutJSON := reprise.WithCodec(&fixedCodec{Codec: reprise.JSON})
 	wantEnd(t, countsErrors[message](withoutJSON), past, old, "0", "reprise.codec-errors-are-recorded")
-	past, _ = advance(countsErrors[struct{}](codec), 0, nil, startOfTest, fresh)
+	past = storedTurn(startOfTest, fresh)
 	wantEnd(t, countsErrors[message](codec), past, old, "0", "reprise.decodes-oneofs", "reprise.codec-errors-are-recorded")
 }
 
@@ -228,8 +231,8 @@ func TestCodecErrorStaysWithItsPayload(t *testing.T) {
 	}
 	first := release(0, 1)
 	*codec = spellCodec{bad: 3}
-	past, _ := advance(first, history.EffectsLevel, nil, startOfTest, numberIs("1"), numberIs("2"))
-	wantEnd(t, release(1, 0), past, numberIs("3"), "[0,2]", patchesIn(past)...)
+	past, _ := advance(first, nil, startOfTest, numberIs("1"), numberIs("2"))
+	wantEnd(t, release(1, 0), past, numberIs("3"), "[2,0]", patchesIn(past)...)
 }
 
 var errNegative = reprise.NewError("test.negative", "the number is negative")
@@ -257,10 +260,10 @@ func TestOrchestratorFindsTheErrorsOfItsCodec(t *testing.T) {
 		}
 		return refused.Num, nil
 	}, reprise.WithCodec(codec))()
-	past, _ := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("-1"))
+	past, _ := advance(r, nil, startOfTest, numberIs("-1"))
 	wantEnd(t, r, past, numberIs("1"), `"-1"`, patchesIn(past)...)
 
-	failed, err := advance(r, history.EffectsLevel, past, numberIs("0"))
+	failed, err := advance(r, past, numberIs("0"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +273,7 @@ func TestOrchestratorFindsTheErrorsOfItsCodec(t *testing.T) {
 	}
 
 	codec.lenient = true
-	if _, err := advance(r, history.EffectsLevel, past); !errors.As(err, new(*codecs.Error)) {
+	if _, err := advance(r, past); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has gone on without the error that the code had found: %v", err)
 	}
 }
@@ -294,7 +297,7 @@ func TestReplayGoesOnAfterAnOutageThatTheCodeHasInspected(t *testing.T) {
 	}, reprise.WithCodec(codec))()
 	during := func(outage error) ([]history.Event, error) {
 		codec.err = outage
-		return advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+		return advance(r, nil, startOfTest, numberIs("1"))
 	}
 
 	past, _ := during(&serviceError{Status: 503, Again: true})
@@ -322,9 +325,9 @@ var errHungUp = &url.Error{Op: "Post", URL: "https://keys", Err: io.EOF}
 func TestOlderHistoryDoesNotBelieveTheNetwork(t *testing.T) {
 	codec := &fixedCodec{Codec: reprise.JSON}
 	r := countsErrors[int](reprise.WithCodec(codec))
-	past, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs("1"))
+	past := storedTurn(startOfTest, numberIs("1"))
 	codec.err = errHungUp
-	if _, err := advance(r, history.EffectsLevel, past); !errors.As(err, new(*codecs.Error)) {
+	if _, err := advance(r, past); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has believed an error that the first run did not have: %v", err)
 	}
 }
@@ -350,8 +353,8 @@ func TestPanicDuringAnOutageWaitsForTheCodec(t *testing.T) {
 			r := with(func(o *reprise.Orchestration, _ int) (any, error) {
 				n, _ := number.Await(o)
 				return 1 / n, nil
-			}, reprise.WithCodec(codec), reprise.ParkOnPanic())()
-			_, err := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+			}, reprise.WithCodec(codec))()
+			_, err := advance(r, nil, startOfTest, numberIs("1"))
 			if errors.As(err, new(*codecs.Error)) != waits || errors.As(err, new(*engine.ParkedPanic)) == waits {
 				t.Errorf("%q of a %T gives: %v", cause, codec, err)
 			}
@@ -368,7 +371,7 @@ func TestReplayLeavesATargetThatTheFirstRunDidNotFind(t *testing.T) {
 		_, err = reprise.NewEvent[reprise.Raw]("number").Await(o)
 		return refused != nil, err
 	}, reprise.WithCodec(codec))()
-	past, _ := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+	past, _ := advance(r, nil, startOfTest, numberIs("1"))
 	codec.err = &serviceError{Status: 403}
 	wantEnd(t, r, past, numberIs("2"), "false", patchesIn(past)...)
 }

@@ -111,7 +111,7 @@ func TestCoroutines(t *testing.T) {
 			err := group.Wait(o)
 			return o.Now().Sub(began).String(), err
 		}, `"3m0s"`},
-		{"cancellation ends all waits", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: cancellation ends all waits", func(o *reprise.Orchestration, n int) (any, error) {
 			var mutex reprise.Mutex
 			var group, none reprise.WaitGroup
 			semaphore, channel := reprise.NewSemaphore(0), reprise.NewChannel[int](0)
@@ -164,14 +164,14 @@ func TestCoroutines(t *testing.T) {
 			for range 2 {
 				group.Go(o, func(o *reprise.Orchestration) {
 					_, _ = double.Call(o, n)
-					saga.Add("it", func(*reprise.Orchestration) error { undone++; return nil })
+					saga.OnFailure(o, "it", func(*reprise.Orchestration) error { undone++; return nil })
 				})
 			}
 			return nil, errors.Join(group.Wait(o), errGone)
 		}, "gone"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, with(c.fn), "test", "7")
+			r := both(t, with(c.fn, rulesOf(c.name)...), "test", "7")
 			got := string(r.end.Result)
 			if r.end.Failure != nil {
 				got = r.end.Failure.Message

@@ -96,7 +96,7 @@ func TestCritical(t *testing.T) {
 			})
 			return []any{errors.Is(err, errFunds), o.Now().Sub(began).String()}, nil
 		}, `[true,"3m0s"]`},
-		{"no retry after the section", "", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: no retry after the section", "", func(o *reprise.Orchestration, n int) (any, error) {
 			var f reprise.Future[int]
 			err := reprise.Critical(o, reprise.Lock(a), func(s *reprise.Section) error {
 				f = reprise.StartIn(s, a, withdraw, 1, reprise.Retry(3, time.Minute))
@@ -105,7 +105,7 @@ func TestCritical(t *testing.T) {
 			_, failed := f.Await(o)
 			return []any{err == nil, errors.Is(failed, errFunds), o.Now().Sub(began).String()}, nil
 		}, `[true,true,"0s"]`},
-		{"left while a retry waits", "", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: left while a retry waits", "", func(o *reprise.Orchestration, n int) (any, error) {
 			var f reprise.Future[int]
 			err := reprise.Critical(o, reprise.Lock(a), func(s *reprise.Section) error {
 				f = reprise.StartIn(s, a, withdraw, 1, reprise.Retry(3, time.Minute))
@@ -117,7 +117,7 @@ func TestCritical(t *testing.T) {
 		}, `[true,"retry operation \"Withdraw\" of @account@a: the critical section has ended","1m0s"]`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, banking(c.fn), "test", "7", c.hold)
+			r := both(t, banking(c.fn, rulesOf(c.name)...), "test", "7", c.hold)
 			if got := output(t, r); got != c.want {
 				t.Errorf("%s, want %s\n%s", got, c.want, r.history())
 			}
@@ -239,7 +239,7 @@ func TestRulesOfCriticalSections(t *testing.T) {
 		}, `a limit of 0s; it must be above 0`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, banking(c.fn), "test", "7")
+			r := both(t, banking(c.fn, rulesOf(c.name)...), "test", "7")
 			if got := output(t, r); !strings.Contains(got, c.want) {
 				t.Errorf("%s, want %s\n%s", got, c.want, r.history())
 			}
@@ -284,7 +284,7 @@ func TestSectionsAreLeft(t *testing.T) {
 		return episode
 	}
 	arrive(&history.ExecutionStarted{Name: "test", ExecutionID: "00ff", Input: history.Payload("1")})
-	if got := arrive(&history.EntityLockGranted{TaskID: 0}).Decided; inside == nil || len(got) != 1 || got[0].Body.Kind() != history.KindEntityOperationCalled {
+	if got := arrive(&history.EntityLockGranted{TaskID: 1}).Decided; inside == nil || len(got) != 1 || got[0].Body.Kind() != history.KindEntityOperationCalled {
 		t.Errorf("decided %v", got)
 	}
 	unload(x) // runs the deferred functions, which decide nothing and do not panic

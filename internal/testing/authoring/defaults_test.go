@@ -22,17 +22,17 @@ func TestDefaultsOfActivities(t *testing.T) {
 	}
 	defaults := []reprise.RegistryOption{reprise.WithDefaultRetry(reprise.RetryForever(time.Second)), reprise.WithDefaultTimeout(time.Minute)}
 	var got []string
-	for _, e := range begin(t, with(code, defaults...)(), history.EffectsLevel, nil)[2:] {
+	for _, e := range begin(t, with(code, defaults...)(), nil)[3:] {
 		got = append(got, history.Describe(e))
 	}
 	if want := []string{
-		`#0 TaskScheduled "double" input=1 attempts=endless timeout=1m0s`,
-		`#1 TaskScheduled "double" input=2 attempts=1 timeout=1s`,
-		`#2 TaskScheduled "double" input=3 timeout=1m0s at-most-once`,
-		`#3 TaskScheduled "double" input=4 timeout=1m0s`,
-		`#4 TaskScheduled "double" input=5 attempts=endless heartbeat=1s`,
-		`#5 TaskScheduled "double" input=6 attempts=endless schedule-to-close=1h0m0s`,
-		`#6 TaskScheduled "reprise.http" input=7`,
+		`#1 TaskScheduled "double" input=1 attempts=endless timeout=1m0s`,
+		`#2 TaskScheduled "double" input=2 attempts=1 timeout=1s`,
+		`#3 TaskScheduled "double" input=3 timeout=1m0s at-most-once`,
+		`#4 TaskScheduled "double" input=4 timeout=1m0s`,
+		`#5 TaskScheduled "double" input=5 attempts=endless heartbeat=1s`,
+		`#6 TaskScheduled "double" input=6 attempts=endless schedule-to-close=1h0m0s`,
+		`#7 TaskScheduled "reprise.http" input=7`,
 	}; !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
 	}
@@ -51,8 +51,8 @@ func TestDefaultsOfActivities(t *testing.T) {
 func TestRetryForeverBoundsItsWaits(t *testing.T) {
 	past := begin(t, with(func(o *reprise.Orchestration, _ int) (any, error) {
 		return double.Call(o, 1, reprise.RetryForever(time.Second))
-	})(), history.EffectsLevel, nil)
-	next, again := past[2].Body.(*history.TaskScheduled).Retry.Next(1_000_000, began, began, &history.Failure{})
+	})(), nil)
+	next, again := past[3].Body.(*history.TaskScheduled).Retry.Next(1_000_000, began, began, &history.Failure{})
 	if !again || next.Sub(began) != 100*time.Second {
 		t.Errorf("again: %v, after %v", again, next.Sub(began))
 	}

@@ -117,9 +117,9 @@ func (r *run) do(t *testing.T, id history.InstanceID, operation string, input hi
 
 // banking returns a function that creates registries with an orchestrator and the
 // accounts.
-func banking(fn func(o *reprise.Orchestration, n int) (any, error)) func() *reprise.Registry {
+func banking(fn func(o *reprise.Orchestration, n int) (any, error), opts ...reprise.RegistryOption) func() *reprise.Registry {
 	return func() *reprise.Registry {
-		r := with(fn)()
+		r := with(fn, opts...)()
 		bank(r)
 		return r
 	}
@@ -190,7 +190,7 @@ func TestOperations(t *testing.T) {
 			err := deposit.Signal(o, a, 4)
 			return nil, errors.Join(err, deposit.Signal(o, b, 5, reprise.SignalAt(o.Now().Add(time.Hour))))
 		}, "null", `{"Balance":4,"Notes":["+4"]}`},
-		{"canceled", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: canceled", func(o *reprise.Orchestration, n int) (any, error) {
 			f := deposit.Start(o, a, 4)
 			f.Cancel(o)
 			_, err := f.Await(o)
@@ -216,7 +216,7 @@ func TestOperations(t *testing.T) {
 		}, `[true,true,true,true,"call operation \"deposit\" of @other@k: the operation belongs to entity \"Account\""]`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, banking(c.fn), "test", "7")
+			r := both(t, banking(c.fn, rulesOf(c.name)...), "test", "7")
 			if got := output(t, r); got != c.want {
 				t.Errorf("%s, want %s\n%s", got, c.want, r.history())
 			}

@@ -170,7 +170,7 @@ func TestUnfitOperationsHaveNoResult(t *testing.T) {
 		{"unknown field without a value", plain, history.FitBest, `{"Tags":[],"N":0,"In":{"On":false}}`, "touch", "1", 0},
 		{"unknown set", plain, history.FitBest, `{"Tags":{"a":{}}}`, "touch", "1", history.UnfitSecondChoice},
 		{"unknown zero time", plain, history.FitBest, `{"At":"0001-01-01T00:00:00Z"}`, "touch", "1", 0},
-		{"unknown field that nobody knows", plain, history.FitFully, `{"Tags":["a"]}`, "touch", "1", 0},
+		{"unknown field that nobody knows", plain, history.FitFully, `{"Tags":["a"]}`, "touch", "1", history.UnfitState},
 		{"unknown field under a codec", sealed, history.FitBest, `k1:{"N":1}`, "touch", "k1:1", history.UnfitSecondChoice},
 		{"no key for the state", sealed, history.FitFully, `k2:{}`, "touch", "k1:1", history.UnfitState},
 		{"no key for the input", sealed, history.FitFully, `k1:{}`, "touch", "k2:1", history.UnfitCodec},

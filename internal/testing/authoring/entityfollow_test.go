@@ -35,7 +35,7 @@ func TestEntityFollows(t *testing.T) {
 
 	r := reprise.NewRegistry(reprise.WithCodec(reversed{}))
 	reprise.Bind(r, begin, func(e *reprise.EntityContext, _ *[]string, operation string) (history.InstanceID, error) {
-		return job.StartDetached(e, "in", reprise.ChildID("job-1"), reprise.TellEnd(operation))
+		return job.StartDetached(e, "in", reprise.ChildID("job-1"), reprise.TellEndTo(reprise.NewOperation[reprise.Outcome, reprise.None](queue, operation)))
 	})
 	reprise.Bind(r, stop, func(e *reprise.EntityContext, _ *[]string, id history.InstanceID) (reprise.None, error) {
 		return reprise.None{}, e.Cancel(id, "no need")
@@ -56,7 +56,7 @@ func TestEntityFollows(t *testing.T) {
 		return data
 	}
 
-	x := code.Begin(reprise.EntityInfo{Entity: "@queue@a", Execution: "ff", MayFollow: true}, nil)
+	x := code.Begin(reprise.EntityInfo{Entity: "@queue@a", Execution: "ff"}, nil)
 	x.Do("begin", history.Trace{}, input("ended"))
 	x.Do("stop", history.Trace{Parent: "trace"}, input("job-1"))
 	outcome := history.NewOutcome("job-1", history.Failed, &history.Failure{Message: "broken"})
@@ -89,15 +89,6 @@ func TestEntityFollows(t *testing.T) {
 		return all
 	}
 	wantAll(t, failures(x), "the operation has no name", "begins with @", "is empty")
-
-	// A node of the cluster runs an older release.
-	x = code.Begin(reprise.EntityInfo{Entity: "@queue@a", Execution: "ff"}, nil)
-	x.Do("begin", history.Trace{}, input("ended"))
-	x.Do("stop", history.Trace{}, input("job-1"))
-	wantAll(t, failures(x), `run "reprise cluster upgrade"`, `run "reprise cluster upgrade"`)
-	if sent := x.Batch().Decided; len(sent) > 0 {
-		t.Errorf("sent %v", sent)
-	}
 }
 
 // wantAll checks that each text contains the wanted one.
@@ -116,9 +107,10 @@ func wantAll(t *testing.T, texts []string, want ...string) {
 
 func TestOrchestrationCannotFollow(t *testing.T) {
 	child := reprise.NewOrchestrator[int, int]("child")
+	ended := reprise.NewOperation[reprise.Outcome, reprise.None](reprise.NewEntity[int]("queue"), "ended")
 	check := func(o *reprise.Orchestration, _ int) (any, error) {
-		_, err := child.StartDetached(o, 1, reprise.TellEnd("ended"))
-		_, err2 := child.Call(o, 1, reprise.TellEnd("ended"))
+		_, err := child.StartDetached(o, 1, reprise.TellEndTo(ended))
+		_, err2 := child.Call(o, 1, reprise.TellEndTo(ended))
 		if err == nil || err2 == nil {
 			return "started", nil
 		}
@@ -129,7 +121,7 @@ func TestOrchestrationCannotFollow(t *testing.T) {
 		reprise.Bind(r, child, func(*reprise.Orchestration, int) (int, error) { return 0, nil })
 		return r
 	}, "test", "1")
-	if got := output(t, r); strings.Count(got, "TellEnd is only for StartDetached in an operation of an entity") != 2 {
+	if got := output(t, r); strings.Count(got, "TellEndTo is only for StartDetached in an operation of an entity") != 2 {
 		t.Errorf("output %s", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 )
 
 type punchCard struct {
+	_      struct{} `reprise:"ignore=Points"`
 	Visits int
 	Trips  map[string][]struct{ To string }
 }
@@ -68,8 +69,8 @@ func TestAnUnchangedStateKeepsItsBytes(t *testing.T) {
 			t.Errorf("%T: reads have left %q", c, b.State)
 		}
 		for _, write := range []string{"visit", "rewrite", "close"} {
-			if b := punch(c, false, state, "read", write).Batch(); bytes.Equal(b.State, state) {
-				t.Errorf("%T: %s has kept the bytes", c, write)
+			if b := punch(c, false, state, "read", write).Batch(); bytes.Equal(b.State, state) != (c == reprise.JSON) { // only JSON shows the note
+				t.Errorf("%T: %s has left %q", c, write, b.State)
 			}
 			if run := punch(c, true, state, "read", write); run.Unfit() == nil || len(run.Batch().Results) != 1 || !bytes.Equal(run.Batch().State, state) {
 				t.Errorf("%T: %s of an older release: %+v", c, write, run.Batch())
@@ -112,7 +113,10 @@ func TestAnUnchangedStateGetsThePresentKey(t *testing.T) {
 }
 
 // coinJar has had Euros before it had Cents.
-type coinJar struct{ Cents int }
+type coinJar struct {
+	_     struct{} `reprise:"ignore=*"`
+	Cents int
+}
 
 func (w *coinJar) UnmarshalJSON(data []byte) error {
 	var both struct{ Euros, Cents int }
@@ -146,6 +150,7 @@ func TestAReadStoresAMigration(t *testing.T) {
 
 // club has had one Owner, one Debtor and one Score.
 type club struct {
+	_      struct{}            `reprise:"ignore=*"`
 	Owners map[string]struct{} `json:",omitempty"`
 	Debts  map[string]int      `json:",omitempty"`
 	Scores []int               `json:",omitempty"`

@@ -115,7 +115,7 @@ func TestPanicsWithBrokenValues(t *testing.T) {
 			"undo": func(o *reprise.Orchestration, _ int) (_ any, err error) {
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
-				saga.Add("step", func(*reprise.Orchestration) error { panic(v) })
+				saga.OnFailure(o, "step", func(*reprise.Orchestration) error { panic(v) })
 				return nil, errGone
 			},
 		} {

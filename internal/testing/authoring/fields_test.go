@@ -80,23 +80,20 @@ func TestAnActivityDropsNoField(t *testing.T) {
 	} {
 		for _, c := range []reprise.Codec{reprise.JSON, encrypting, &spellCodec{}} {
 			payload, _ := c.Encode(json.RawMessage(input))
-			called, f := attemptWith[invoice](payload, reprise.Recommended(), reprise.WithCodec(c))
+			called, f := attemptWith[invoice](payload, reprise.WithCodec(c))
 			waits := f != nil && f.Type == history.FailureNoKey && strings.HasSuffix(f.Message, `the field "`+field+`"`)
 			if called != (field == "") || called == waits {
 				t.Errorf("%T, %s: called %v, failure %+v", c, input, called, f)
 			}
-			if called, f := attemptWith[invoice](payload, reprise.WithCodec(c)); !called {
-				t.Errorf("%T, %s, without the option: %+v", c, input, f)
-			}
 		}
 	}
 	for input, want := range map[string]bool{`{"DryRun":true}`: false, `{"DryRun":false}`: true, `null`: true, ``: true} {
-		if called, f := attemptWith[reprise.None](history.Payload(input), reprise.Recommended()); called != want {
+		if called, f := attemptWith[reprise.None](history.Payload(input)); called != want {
 			t.Errorf("%s for code without an input: called %v, failure %+v", input, called, f)
 		}
 	}
 	typed, _ := saltedGob{}.Encode(taxRate{7})
-	if called, f := attemptWith[taxRate](typed, reprise.Recommended(), reprise.WithCodec(saltedGob{})); !called {
+	if called, f := attemptWith[taxRate](typed, reprise.WithCodec(saltedGob{})); !called {
 		t.Errorf("with a codec that needs a type: %+v", f)
 	}
 }
@@ -108,12 +105,9 @@ func TestAReplayDropsNoField(t *testing.T) {
 		return r
 	}
 	start := &history.ExecutionStarted{Name: "test", Input: history.Payload(`{"Percent":1,"Zone":"eu"}`)}
-	past, err := advance(release(), history.EffectsLevel, nil, start)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, first := advance(release(reprise.Recommended()), history.EffectsLevel, nil, start)
-	_, replayed := advance(release(reprise.Recommended()), history.EffectsLevel, past)
+	past := storedTurn(start) // of a release that has dropped the field
+	_, first := advance(release(), nil, start)
+	_, replayed := advance(release(), past)
 	for _, err := range []error{first, replayed} {
 		if waits, ok := errors.AsType[*codecs.Error](err); !ok || waits.Why.Subject != "Zone" {
 			t.Errorf("got %v, want a wait for the field", err)
@@ -136,7 +130,7 @@ func (r *renamedRate) UnmarshalJSON(data []byte) error {
 
 // operate runs one operation of an entity whose code counts as the newest, unless older is set.
 func operate[State any](c reprise.Codec, older bool, state, operation string) (after string, unfit history.UnfitKind, check error) {
-	r := reprise.NewRegistry(reprise.Recommended(), reprise.WithCodec(c))
+	r := reprise.NewRegistry(reprise.WithCodec(c))
 	for _, name := range []string{"read", "write", "close", "delete"} {
 		op := reprise.NewOperation[reprise.None, reprise.None](reprise.NewEntity[State]("e"), name)
 		reprise.Bind(r, op, func(e *reprise.EntityContext, _ *State, _ reprise.None) (none reprise.None, _ error) {
@@ -196,11 +190,8 @@ func TestANetworkErrorOfTheCodecIsTransient(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []reprise.Codec{own, encrypting} {
-			if _, f := attemptWith[int](history.Payload("1"), reprise.Recommended(), reprise.WithCodec(c)); (f.Type == history.FailureNoKey) != waits {
+			if _, f := attemptWith[int](history.Payload("1"), reprise.WithCodec(c)); (f.Type == history.FailureNoKey) != waits {
 				t.Errorf("%q of a %T gives %+v", cause, c, f)
-			}
-			if _, f := attemptWith[int](history.Payload("1"), reprise.WithCodec(c)); f.Type == history.FailureNoKey {
-				t.Errorf("%q of a %T gives %+v without the option", cause, c, f)
 			}
 		}
 	}
@@ -235,7 +226,7 @@ func (s *tagSet) UnmarshalJSON(data []byte) error {
 
 // refusedField returns the field for which an activity that takes an In waits, or "".
 func refusedField[In any](input string) string {
-	_, f := attemptWith[In](history.Payload(input), reprise.Recommended())
+	_, f := attemptWith[In](history.Payload(input))
 	if f == nil {
 		return ""
 	}
@@ -295,7 +286,7 @@ func withAnyKeys(v any) any {
 
 func TestASetOfAnotherCodecCountsExceptOnReplay(t *testing.T) {
 	input, codec := history.Payload(`{"Percent":1,"Exempt":{"alice":{}}}`), reprise.WithCodec(anyKeys{reprise.JSON})
-	if called, _ := attemptWith[taxRate](input, reprise.Recommended(), codec); called {
+	if called, _ := attemptWith[taxRate](input, codec); called {
 		t.Error("an activity has dropped the set")
 	}
 	release := func(opts ...reprise.RegistryOption) *reprise.Registry {
@@ -304,15 +295,11 @@ func TestASetOfAnotherCodecCountsExceptOnReplay(t *testing.T) {
 		return r
 	}
 	start := &history.ExecutionStarted{Name: "test", Input: input}
-	_, err := advance(release(codec, reprise.Recommended()), history.EffectsLevel, nil, start)
+	_, err := advance(release(codec), nil, start)
 	if waits, ok := errors.AsType[*codecs.Error](err); !ok || waits.Why.Subject != "Exempt" {
 		t.Errorf("a new run gets %v, want a wait for the set", err)
 	}
-	past, err := advance(release(codec), history.EffectsLevel, nil, start)
-	if err == nil {
-		_, err = advance(release(codec, reprise.Recommended()), history.EffectsLevel, past)
-	}
-	if err != nil {
+	if _, err := advance(release(codec), storedTurn(start)); err != nil {
 		t.Errorf("a run that has begun without the set: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestCombinators(t *testing.T) {
 			return []int{i, v}, err
 		}, "[1,4]"},
 		{"select", func(o *reprise.Orchestration, n int) (any, error) {
-			return reprise.Select(o, never.Start(o, reprise.None{}), o.Timer(time.Hour), o.Timer(time.Minute)), nil
+			return reprise.Race(o, never.Start(o, reprise.None{}), o.Timer(time.Hour), o.Timer(time.Minute))
 		}, "2"},
 		{"first, again and again", func(o *reprise.Orchestration, n int) (any, error) {
 			var order []int
@@ -101,7 +101,7 @@ func TestCombinators(t *testing.T) {
 					delete(open, b.TaskID)
 				case *history.TimerFired:
 					delete(open, b.TimerID)
-				case *history.TaskCanceled:
+				case *history.TaskCancelRequested:
 					delete(open, b.TaskID)
 				case *history.TimerCanceled:
 					delete(open, b.TimerID)

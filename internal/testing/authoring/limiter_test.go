@@ -71,23 +71,22 @@ func TestMistakesWithLimiters(t *testing.T) {
 	}
 }
 
-// Below level 6, as in release 0.4, the history lacks a call that was refused for its cost. Then Units rises.
+// A call was refused for its cost, and then Units rises. A history of release 0.4 has no record of the refusal.
 func TestReplayWithMoreUnits(t *testing.T) {
 	type call struct{ input, cost int64 }
-	const old = history.EffectsLevel - 1
 	fallsBack := []call{{1, 500}, {2, 200}, {3, 50}}
 	for name, c := range map[string]struct {
-		level          int
+		old            bool
 		before, after  []call // the code tries them until one succeeds
 		patched, parks bool
 	}{
-		"a fallback at level 6": {level: history.EffectsLevel, before: fallsBack, after: fallsBack},
-		"a fallback, patched":   {level: old, before: fallsBack, after: fallsBack, patched: true},
-		"no fallback":           {level: old, before: fallsBack[:1], after: fallsBack[:1], parks: true},
-		"no fallback, patched":  {level: old, before: fallsBack[:1], after: fallsBack[:1], patched: true},
-		"a new cost":            {level: old, before: []call{{1, 80}}, after: fallsBack},
-		"a new cost and input":  {level: old, before: []call{{9, 80}}, after: fallsBack},
-		"the same at level 6":   {level: history.EffectsLevel, before: []call{{9, 80}}, after: fallsBack},
+		"a fallback, recorded": {before: fallsBack, after: fallsBack},
+		"a fallback, patched":  {old: true, before: fallsBack, after: fallsBack, patched: true},
+		"no fallback":          {old: true, before: fallsBack[:1], after: fallsBack[:1], parks: true},
+		"no fallback, patched": {old: true, before: fallsBack[:1], after: fallsBack[:1], patched: true},
+		"a new cost":           {old: true, before: []call{{1, 80}}, after: fallsBack},
+		"a new cost and input": {old: true, before: []call{{9, 80}}, after: fallsBack},
+		"the same, recorded":   {before: []call{{9, 80}}, after: fallsBack},
 	} {
 		ask, seen := reprise.NewActivity[int64, int]("ask"), ""
 		release := func(units int64, calls []call, patched bool) *reprise.Registry {
@@ -106,14 +105,37 @@ func TestReplayWithMoreUnits(t *testing.T) {
 				return nil, o.Sleep(time.Hour)
 			})()
 		}
-		past, err := advance(release(100, c.before, false), c.level, nil, startOfTest, &history.TaskCompleted{Result: history.Payload("7")})
+		past, err := advance(release(100, c.before, false), nil, startOfTest)
 		if err != nil {
 			t.Fatal(err)
 		}
+		if c.old {
+			past = withoutPatches(past)
+		}
+		if last := past[len(past)-1]; last.Body.Kind() == history.KindTaskScheduled {
+			past = append(past, storedTurn(&history.TaskCompleted{TaskID: last.ID, Result: history.Payload("7")})...)
+			past = append(past, history.Event{ID: last.ID + 1, Time: began, Body: &history.TimerCreated{FireAt: began.Add(time.Hour)}})
+			seen += "7 <nil>\n"
+		}
 		want := seen
-		_, err = advance(release(1000, c.after, c.patched), history.EffectsLevel, past)
+		_, err = advance(release(1000, c.after, c.patched), past)
 		if _, parks := errors.AsType[*history.NondeterminismError](err); parks != c.parks || !parks && (err != nil || seen != want) {
 			t.Errorf("%s: the code saw %q, %v; at first it saw %q", name, seen, err, want)
 		}
 	}
+}
+
+// withoutPatches returns a first turn as if it had recorded no patch.
+func withoutPatches(turn []history.Event) (events []history.Event) {
+	next := int32(0)
+	for _, e := range turn {
+		if e.Body.Kind() == history.KindPatchApplied {
+			continue
+		}
+		if e.ID != history.NoID {
+			e.ID, next = next, next+1
+		}
+		events = append(events, e)
+	}
+	return events
 }

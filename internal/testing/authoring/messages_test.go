@@ -33,7 +33,7 @@ func TestEvents(t *testing.T) {
 			d, err := approved.Await(o)
 			return d.By, err
 		}, `"me"`},
-		{"in order", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: in order", func(o *reprise.Orchestration, n int) (any, error) {
 			first, second := approved.Receive(o), reprise.NewEvent[decision]("APPROVED").Receive(o)
 			for _, by := range []string{"a", "b"} {
 				if err := approved.Send(o, o.InstanceID(), decision{By: by}); err != nil {
@@ -48,7 +48,7 @@ func TestEvents(t *testing.T) {
 			_, err := reprise.WithTimeout(o, time.Hour, approved.Receive(o))
 			return []any{errors.Is(err, reprise.ErrTimeout), o.Now().Sub(began).String()}, nil
 		}, `[true,"1h0m0s"]`},
-		{"a race loses no event", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: a race loses no event", func(o *reprise.Orchestration, n int) (any, error) {
 			other := reprise.NewEvent[decision]("other")
 			for _, e := range []reprise.Event[decision]{approved, other, approved, other} {
 				if err := e.Send(o, o.InstanceID(), decision{By: e.Name()[:1]}); err != nil {
@@ -114,7 +114,7 @@ func TestEvents(t *testing.T) {
 			all, err := reprise.All(o, approved.Receive(o), approved.Receive(o), approved.Receive(o))
 			return all[0].By + all[1].By + all[2].By, err
 		}, `"abc"`},
-		{"what nobody has looked at when its scope ends goes to the next wait", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: what nobody has looked at when its scope ends goes to the next wait", func(o *reprise.Orchestration, n int) (any, error) {
 			got := ""
 			for _, end := range []func(o *reprise.Orchestration, unread reprise.Future[decision]) error{
 				func(o *reprise.Orchestration, _ reprise.Future[decision]) error { return nil },
@@ -201,7 +201,7 @@ func TestEvents(t *testing.T) {
 		}, "true"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, with(c.fn), "test", "7")
+			r := both(t, with(c.fn, rulesOf(c.name)...), "test", "7")
 			if got := output(t, r); got != c.want {
 				t.Errorf("%s, want %s\n%s", got, c.want, r.history())
 			}
@@ -268,7 +268,7 @@ func TestUpdates(t *testing.T) {
 			})
 			return strings.Contains(told.Error(), "critical section"), err
 		}, "true", "*fmt.wrapError"},
-		{"a handler of a scope that is left", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: a handler of a scope that is left", func(o *reprise.Orchestration, n int) (any, error) {
 			err := o.Scope(func(o *reprise.Orchestration) error {
 				set.Handle(o, func(to int) (int, error) { return double.Start(o, to).Await(o) })
 				return nil
@@ -361,7 +361,7 @@ func TestUpdates(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := both(t, func() *reprise.Registry {
-				r := with(c.fn)()
+				r := with(c.fn, rulesOf(c.name)...)()
 				bank(r)
 				return r
 			}, "test", "7")

@@ -43,7 +43,7 @@ func TestMisuse(t *testing.T) {
 	var foreign reprise.Future[int]
 	for text, fn := range map[string]func(o *reprise.Orchestration){
 		"zero Future":                func(o *reprise.Orchestration) { _, _ = reprise.Future[int]{}.Await(o) },
-		"at least one future":        func(o *reprise.Orchestration) { reprise.Select(o) },
+		"at least one future":        func(o *reprise.Orchestration) { _, _ = reprise.Race(o) },
 		"with another":               func(o *reprise.Orchestration) { _, _ = foreign.Await(o) },
 		"used after its end":         func(*reprise.Orchestration) { kept.Sleep(time.Second) },
 		"made with the go statement": func(o *reprise.Orchestration) { elsewhere(func() { o.Sleep(time.Second) }) },

@@ -84,7 +84,7 @@ func TestChildren(t *testing.T) {
 		}, "7"},
 		{"detached", func(o *reprise.Orchestration, n int) (any, error) {
 			return kid.StartDetached(o, n)
-		}, `"00ff:0000"`},
+		}, `"00ff:0001"`},
 		{"an invalid ID", func(o *reprise.Orchestration, n int) (any, error) {
 			_, err := kid.Call(o, n, reprise.ChildID("@entity"))
 			var invalid *history.InvalidIDError

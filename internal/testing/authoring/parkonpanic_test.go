@@ -41,7 +41,7 @@ func newFragile(body fragileBody, bad bool, opts ...reprise.RegistryOption) *fra
 		if _, err := reprise.Step(o, &saga, fragilePay, fragileRefund, 0).Await(o); err != nil {
 			return 0, err
 		}
-		saga.Add("fee", refundLocally)
+		saga.OnFailure(o, "fee", refundLocally)
 		return 0, body(o, &saga, func() {
 			if bad {
 				panic("the bug")
@@ -102,14 +102,14 @@ var fragileBodies = map[string]struct {
 		tell.Start(o, [2]string{"amend", "1"})
 		return o.Sleep(time.Second)
 	}, "the bug"},
-	"undo function": {func(_ *reprise.Orchestration, saga *reprise.Saga, bug func()) error {
-		saga.Add("last", func(*reprise.Orchestration) error { bug(); return nil })
+	"undo function": {func(o *reprise.Orchestration, saga *reprise.Saga, bug func()) error {
+		saga.OnFailure(o, "last", func(*reprise.Orchestration) error { bug(); return nil })
 		return errors.New("sold out")
 	}, "the bug"},
 	"saga in a deferred function": {func(o *reprise.Orchestration, _ *reprise.Saga, bug func()) (err error) {
 		var inner reprise.Saga
 		defer func() { inner.Compensate(o, &err) }()
-		inner.Add("inner", refundLocally)
+		inner.OnFailure(o, "inner", refundLocally)
 		bug()
 		return nil
 	}, "the bug"},
@@ -139,13 +139,16 @@ var fragileBodies = map[string]struct {
 func TestPanicParksAndUndoesNothing(t *testing.T) {
 	for name, c := range fragileBodies {
 		t.Run(name, func(t *testing.T) {
-			good := newFragile(c.body, false, reprise.ParkOnPanic()).episodes(t)
+			good := newFragile(c.body, false).episodes(t)
 			for replayed := range good {
 				if name == "undo function" && replayed > 1 {
 					break // the history has the refunds
 				}
-				bad := newFragile(c.body, true, reprise.ParkOnPanic())
-				_, err := bad.takeOver(t, good, replayed)
+				bad := newFragile(c.body, true)
+				_, err := bad.takeOver(t, append(good, storedTurn()), replayed)
+				if name == "local cleanup" && replayed > 1 {
+					bad.refunds-- // the history has begun that cleanup, so it may finish
+				}
 				p, parked := errors.AsType[*engine.ParkedPanic](err)
 				_, differs := errors.AsType[*history.NondeterminismError](err)
 				if !parked && (!differs || replayed == 0) || bad.refunds > 0 {
@@ -165,7 +168,7 @@ func TestRecordedOrPermittedPanicTakesItsCourse(t *testing.T) {
 			old := newFragile(c.body, true)
 			past := old.episodes(t)
 			want := history.Episode{Decided: past[len(past)-1]}.Completion().Status
-			parks := newFragile(c.body, true, reprise.ParkOnPanic())
+			parks := newFragile(c.body, true)
 			if _, err := parks.takeOver(t, past, len(past)); err != nil {
 				t.Errorf("replay: %v", err)
 			}
@@ -185,8 +188,8 @@ func TestRecordedOrPermittedPanicTakesItsCourse(t *testing.T) {
 func TestWhichOtherPanicsPark(t *testing.T) {
 	sleeps := func(o *reprise.Orchestration, _ *reprise.Saga, _ func()) error { return o.Sleep(time.Second) }
 	paid := newFragile(sleeps, false).episodes(t)[:2]
-	tooLarge := newFragile(sleeps, false, reprise.ParkOnPanic())
-	if _, err := tooLarge.takeOver(t, paid, 1, func(x *engine.Execution) { x.RefuseStart("too large") }); err != nil || tooLarge.refunds != 1 {
+	tooLarge := newFragile(sleeps, false)
+	if _, err := tooLarge.takeOver(t, append(paid[:2:2], storedTurn()), 1, func(x *engine.Execution) { x.RefuseStart("too large") }); err != nil || tooLarge.refunds != 1 {
 		t.Errorf("over a limit: %d refunds, error %v", tooLarge.refunds, err)
 	}
 	for name, body := range map[string]fragileBody{
@@ -200,7 +203,7 @@ func TestWhichOtherPanicsPark(t *testing.T) {
 		},
 		"Goexit": func(*reprise.Orchestration, *reprise.Saga, func()) error { runtime.Goexit(); return nil },
 	} {
-		_, err := newFragile(body, true, reprise.ParkOnPanic()).takeOver(t, paid, 0)
+		_, err := newFragile(body, true).takeOver(t, paid, 0)
 		if _, parked := errors.AsType[*engine.ParkedPanic](err); parked == (name == "recovered") {
 			t.Errorf("%s: error %v", name, err)
 		}
@@ -211,7 +214,7 @@ func TestPreflightFindsPanicThatHasDecidedNothing(t *testing.T) {
 	body := fragileBodies["pending step"].body
 	past := slices.Concat(newFragile(body, false).episodes(t)[:2]...)
 	for _, bad := range []bool{false, true} {
-		p, err := replay.NewPlayer(newFragile(body, bad, reprise.ParkOnPanic()).Registry, engine.Identity{}, fragile.Name(), "")
+		p, err := replay.NewPlayer(newFragile(body, bad).Registry, engine.Identity{}, fragile.Name(), "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +231,7 @@ func TestNewPanicInARecordedUndo(t *testing.T) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			for i, what := range []string{"fee", "tax"} {
-				saga.Add(what, func(o *reprise.Orchestration) error {
+				saga.OnFailure(o, what, func(o *reprise.Orchestration) error {
 					if bad && what == "tax" {
 						panic("the bug")
 					}
@@ -240,8 +243,8 @@ func TestNewPanicInARecordedUndo(t *testing.T) {
 		}, opts...)()
 	}
 	for _, recorded := range []bool{false, true} {
-		past, _ := advance(release(recorded), history.EffectsLevel, nil, startOfTest)
-		if _, err := advance(release(true, reprise.ParkOnPanic()), history.EffectsLevel, past); (err == nil) != recorded {
+		past, _ := advanceWith(letFail, release(recorded), nil, startOfTest)
+		if _, err := advance(release(true), past); (err == nil) != recorded {
 			t.Errorf("the history has the panic: %t; error %v", recorded, err)
 		}
 	}
@@ -252,7 +255,7 @@ func TestNewPanicDoesNotReplaceTheErrorOfASaga(t *testing.T) {
 		return with(func(o *reprise.Orchestration, _ int) (_ any, err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
-			saga.Add("fee", func(o *reprise.Orchestration) error { return errorOf(fragileRefund.Call(o, 0)) })
+			saga.OnFailure(o, "fee", func(o *reprise.Orchestration) error { return errorOf(fragileRefund.Call(o, 0)) })
 			if bad {
 				panic("the bug")
 			}
@@ -260,8 +263,8 @@ func TestNewPanicDoesNotReplaceTheErrorOfASaga(t *testing.T) {
 		}, opts...)()
 	}
 	for _, recorded := range []bool{false, true} {
-		past, _ := advance(release(recorded), history.EffectsLevel, nil, startOfTest)
-		if _, err := advance(release(true, reprise.ParkOnPanic()), history.EffectsLevel, past); (err == nil) != recorded {
+		past, _ := advanceWith(letFail, release(recorded), nil, startOfTest)
+		if _, err := advance(release(true), past); (err == nil) != recorded {
 			t.Errorf("the history has the panic: %t; error %v", recorded, err)
 		}
 	}
@@ -276,11 +279,11 @@ func TestNewPanicDuringAGraceParks(t *testing.T) {
 				panic("the bug")
 			}
 			return nil, err
-		}, reprise.ParkOnPanic())()
+		})()
 	}
-	past, _ := advance(release(false), history.EffectsLevel, nil, startOfTest)
-	past, _ = advance(release(false), history.EffectsLevel, past, &history.TaskFailed{Failure: &history.Failure{Type: history.FailureTimeout}})
-	if _, err := advance(release(true), history.EffectsLevel, past, &history.TimerFired{TimerID: past[len(past)-1].ID}); !errors.As(err, new(*engine.ParkedPanic)) {
+	past, _ := advance(release(false), nil, startOfTest)
+	past, _ = advance(release(false), past, &history.TaskFailed{TaskID: 1, Failure: &history.Failure{Type: history.FailureTimeout}})
+	if _, err := advance(release(true), past, &history.TimerFired{TimerID: past[len(past)-1].ID}); !errors.As(err, new(*engine.ParkedPanic)) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -59,6 +59,7 @@ func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance 
 	load := func() *engine.Execution {
 		x := engine.New(program, engine.Identity{Hub: "default", Instance: instance})
 		x.SetLocalRunner(r.local)
+		letFail(x) // so the tests see what a panic undoes; parkonpanic_test.go has the default
 		return x
 	}
 	x := load()
@@ -67,7 +68,7 @@ func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance 
 	var ready []history.Event
 	timers := map[int32]time.Time{}
 	arrived := []history.Body{started}
-	for r.end == nil {
+	for paused := false; r.end == nil; {
 		events := []history.Event{{ID: history.NoID, Time: now, Body: history.OrchestratorStarted{}}}
 		for _, b := range arrived {
 			events = append(events, history.Event{ID: history.NoID, Time: now, Body: b})
@@ -87,7 +88,7 @@ func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance 
 			at := episode.Unrecorded[i].Index + 1
 			events = slices.Delete(events, at, at+1)
 		}
-		if len(events) > 1 {
+		if len(events) > 1 || paused {
 			r.recorded = append(append(r.recorded, events...), episode.Decided...)
 		}
 		r.status, r.end = episode.CustomStatus, episode.Completion()
@@ -124,6 +125,10 @@ func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance 
 				if b.Request {
 					ready = append(ready, e)
 				}
+			case *history.TaskCancelRequested:
+				if !slices.ContainsFunc(ready, func(call history.Event) bool { return call.ID == b.TaskID }) {
+					ready = append(ready, e)
+				}
 			case *history.EventSent:
 				if b.Instance == instance {
 					ready = append(ready, e)
@@ -142,8 +147,10 @@ func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance 
 				delete(timers, b.TimerID)
 			}
 		}
-		switch {
+		switch paused = episode.Paused(); {
 		case r.end != nil:
+		case paused:
+			arrived = nil
 		case len(ready) > 0:
 			arrived = []history.Body{r.outcome(t, started.ExecutionID, ready[0])}
 			ready = ready[1:]
@@ -170,6 +177,8 @@ func (r *run) outcome(t *testing.T, parent history.ExecutionID, e history.Event)
 	switch b := e.Body.(type) {
 	case *history.EventSent:
 		return &history.EventRaised{Name: b.Name, Input: b.Input}
+	case *history.TaskCancelRequested: // of an activity that is held
+		return &history.TaskFailed{TaskID: b.TaskID, Failure: (&history.Failure{Type: history.FailureCanceled}).AsNotBegun()}
 	case *history.EntityLockRequested:
 		return &history.EntityLockGranted{TaskID: e.ID}
 	case *history.EntityOperationCalled:

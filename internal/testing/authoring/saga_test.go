@@ -22,8 +22,8 @@ var (
 )
 
 // booking binds the activities of a saga. Those that have an effect write it to the log.
-func booking(fn func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error), log *[]string) *reprise.Registry {
-	r := reprise.NewRegistry()
+func booking(fn func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error), log *[]string, opts ...reprise.RegistryOption) *reprise.Registry {
+	r := reprise.NewRegistry(opts...)
 	act := func(what string) (int, error) {
 		*log = append(*log, what)
 		switch {
@@ -111,7 +111,7 @@ func TestSaga(t *testing.T) {
 				return 0, errGone
 			}
 			return 0, fmt.Errorf("step: %w", err)
-		}, history.Failed, "step: charge a refused", []string{"charge a refused", "refund a refused 0 false"}},
+		}, history.Failed, "step: charge a refused\ncheck by hand: the outcome of activity \"charge\" is unknown", []string{"charge a refused", "refund a refused 0 false"}},
 		{"what is pending settles first", func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error) {
 			reprise.Step(o, s, reserve, release, "a")
 			reprise.Step(o, s, reserve, release, "b")
@@ -137,11 +137,11 @@ func TestSaga(t *testing.T) {
 				return 0, err
 			}
 			return 0, nil
-		}, history.Canceled, "canceled: enough", []string{"reserve a", "charge b", "refund b 0 false", "release a"}},
+		}, history.Canceled, "canceled: enough", []string{"reserve a", "charge b", "refund b 8 true", "release a"}},
 		{"an undo that fails", func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error) {
-			s.Add("the first", func(o *reprise.Orchestration) error { return o.Sleep(time.Minute) })
-			s.Add("the second", func(*reprise.Orchestration) error { return errOther })
-			s.Add("the third", func(*reprise.Orchestration) error { panic("boom") })
+			s.OnFailure(o, "the first", func(o *reprise.Orchestration) error { return o.Sleep(time.Minute) })
+			s.OnFailure(o, "the second", func(*reprise.Orchestration) error { return errOther })
+			s.OnFailure(o, "the third", func(*reprise.Orchestration) error { panic("boom") })
 			o.Cancel(errGone)
 			return 0, o.Sleep(0)
 		}, history.Failed, "canceled: gone\nundo the third: panic: boom\nundo the second: other", nil},
@@ -150,7 +150,7 @@ func TestSaga(t *testing.T) {
 			panic("boom")
 		}, history.Failed, "boom", []string{"reserve a", "release a"}},
 		{"a panic, and an undo that fails", func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error) {
-			s.Add("it", func(*reprise.Orchestration) error { return errOther })
+			s.OnFailure(o, "it", func(*reprise.Orchestration) error { return errOther })
 			panic("boom")
 		}, history.Failed, "boom; then undo it: other", nil},
 		{"continuing as new is no error", func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error) {
@@ -182,7 +182,7 @@ func TestSaga(t *testing.T) {
 func TestSagaOfOrchestrations(t *testing.T) {
 	var log []string
 	r := booking(func(o *reprise.Orchestration, s *reprise.Saga, in string) (int, error) {
-		s.Add("the booking", func(*reprise.Orchestration) error { return errOther })
+		s.OnFailure(o, "the booking", func(*reprise.Orchestration) error { return errOther })
 		return 0, errGone
 	}, &log)
 	outer := reprise.NewOrchestrator[int, int]("outer")
@@ -265,7 +265,7 @@ func TestSagaInDeferredFunction(t *testing.T) {
 		}, "runtime error: index out of range [7] with length 0", []string{"reserve a", "release a"}},
 		{"an undo that fails", func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
 			defer func() { s.Compensate(o, &err) }()
-			s.Add("it", func(*reprise.Orchestration) error { return errOther })
+			s.OnFailure(o, "it", func(*reprise.Orchestration) error { return errOther })
 			panic("boom")
 		}, "the orchestrator panicked, so its steps were undone; then undo it: other", nil},
 		{"an error", func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
@@ -340,7 +340,7 @@ func TestSagasInCoroutines(t *testing.T) {
 		{"panicked", func(*reprise.Orchestration, func() error) error { panic("boom") }, nil, history.Failed, "boom"},
 		{"completed", succeeds, nil, history.Completed, "7"},
 		{"continued as new", continues, nil, history.Completed, "8"},
-		{"canceled while it continues as new", continues, func(o *reprise.Orchestration) error {
+		{"old rules: canceled while it continues as new", continues, func(o *reprise.Orchestration) error {
 			ask.Start(o, "enough")
 			return o.Sleep(time.Minute)
 		}, history.Canceled, "canceled: enough"},
@@ -348,7 +348,7 @@ func TestSagasInCoroutines(t *testing.T) {
 			tell.Start(o, [2]string{"set", "9"})
 			return o.Sleep(time.Minute)
 		}, history.Completed, "9"},
-		{"an undo that fails", succeeds, func(*reprise.Orchestration) error {
+		{"old rules: an undo that fails", succeeds, func(*reprise.Orchestration) error {
 			return errOther
 		}, history.Failed, "undo it: other\nundo it: other"},
 		{"an undo that can never end", succeeds, func(o *reprise.Orchestration) error {
@@ -359,7 +359,7 @@ func TestSagasInCoroutines(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, rebuild := range []bool{false, true} {
 				var log []string
-				r := &run{registry: booking(nil, &log), rebuild: rebuild}
+				r := &run{registry: booking(nil, &log, rulesOf(c.name)...), rebuild: rebuild}
 				place := func(o *reprise.Orchestration, what string) (err error) {
 					var saga reprise.Saga
 					defer saga.Compensate(o, &err)
@@ -367,7 +367,7 @@ func TestSagasInCoroutines(t *testing.T) {
 						return err
 					}
 					if c.undo != nil {
-						saga.Add("it", c.undo)
+						saga.OnFailure(o, "it", c.undo)
 					}
 					return o.Sleep(time.Hour)
 				}
@@ -420,7 +420,7 @@ func TestSagaOfAnOutputThatIsTooLarge(t *testing.T) {
 	reprise.Bind(r.registry, test, func(o *reprise.Orchestration, _ int) (_ any, err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
-		saga.Add("it", func(*reprise.Orchestration) error { return errOther })
+		saga.OnFailure(o, "it", func(*reprise.Orchestration) error { return errOther })
 		_, err = reprise.Step(o, &saga, reserve, release, "a").Await(o)
 		return make([]byte, history.MaxPayloadBytes), err
 	})

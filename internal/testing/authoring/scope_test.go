@@ -25,7 +25,7 @@ func TestCancellation(t *testing.T) {
 			ask.Start(o, "enough")
 			_, err := never.Call(o, reprise.None{})
 			return nil, fmt.Errorf("calling: %w", err)
-		}, history.Canceled, "calling: canceled: enough"},
+		}, history.Canceled, "calling: canceled: enough: it never began"},
 		{"of all kinds", func(o *reprise.Orchestration, n int) (any, error) {
 			ask.Start(o, "enough")
 			started := []reprise.Awaitable{never.Start(o, reprise.None{}), o.Timer(time.Hour), approved.Receive(o)}
@@ -34,8 +34,9 @@ func TestCancellation(t *testing.T) {
 			if !errors.As(err, &canceled) {
 				return nil, err
 			}
-			return []any{reprise.Select(o, started...), canceled.Reason, o.Now().Sub(began).String()}, nil
-		}, history.Completed, `[0,"enough","0s"]`},
+			first, _ := reprise.Race(o, started...)
+			return []any{first, canceled.Reason, o.Now().Sub(began).String()}, nil
+		}, history.Completed, `[-1,"enough","0s"]`},
 		{"what is started later fails at once", func(o *reprise.Orchestration, n int) (any, error) {
 			ask.Start(o, "enough")
 			o.Sleep(time.Hour)
@@ -63,7 +64,7 @@ func TestCancellation(t *testing.T) {
 			f := never.Start(o, reprise.None{})
 			f.Cancel(o)
 			return f.Await(o)
-		}, history.Failed, "canceled"},
+		}, history.Failed, "canceled: it never began"},
 		{"cleanup is shielded", func(o *reprise.Orchestration, n int) (any, error) {
 			ask.Start(o, "enough")
 			err := o.Sleep(time.Hour)
@@ -88,7 +89,7 @@ func TestCancellation(t *testing.T) {
 					return fmt.Errorf("%d: %w", n, err)
 				})
 			})
-		}, history.Canceled, "14: canceled: enough"},
+		}, history.Canceled, "14: canceled: enough: it never began"},
 		{"the first of many", func(o *reprise.Orchestration, n int) (any, error) {
 			done := o.Timer(0)
 			_, _ = done.Await(o)
@@ -111,7 +112,7 @@ func TestCancellation(t *testing.T) {
 			held := o.WaitUntil(func() bool { return true })
 			return nil, fmt.Errorf("%v, %v: %w", within, held, o.WaitUntil(func() bool { return false }))
 		}, history.Canceled, "canceled: enough, <nil>: canceled: enough"},
-		{"by itself", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: by itself", func(o *reprise.Orchestration, n int) (any, error) {
 			o.Cancel(errGone)
 			err := o.Sleep(time.Hour)
 			if !errors.Is(err, errGone) {
@@ -128,7 +129,7 @@ func TestCancellation(t *testing.T) {
 			_, err := reprise.All(o, never.Start(o, reprise.None{}), never.Start(o, reprise.None{}), never.Start(o, reprise.None{}))
 			return nil, err
 		}, history.Canceled, "canceled: enough"},
-		{"as completed", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: as completed", func(o *reprise.Orchestration, n int) (any, error) {
 			ask.Start(o, "enough")
 			count := 0
 			for _, r := range reprise.AsCompleted(o, never.Start(o, reprise.None{}), double.Start(o, n), never.Start(o, reprise.None{})) {
@@ -154,7 +155,7 @@ func TestCancellation(t *testing.T) {
 		}, history.Completed, "8"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, with(c.fn), "test", "7", "never")
+			r := both(t, with(c.fn, rulesOf(c.name)...), "test", "7", "never")
 			got := string(r.end.Result)
 			if r.end.Failure != nil {
 				got = r.end.Failure.Message
@@ -191,14 +192,14 @@ func TestCancelChildren(t *testing.T) {
 			return err
 		}},
 		{"first", func(o *reprise.Orchestration, f reprise.Future[int]) error {
-			if first, err := reprise.First(o, o.Timer(time.Hour), f); first != 1 {
-				return err
+			if first, _ := reprise.First(o, o.Timer(time.Hour), f); !f.Done() {
+				return fmt.Errorf("First has returned %d before the end of the child", first)
 			}
 			_, err := f.Await(o)
 			return err
 		}},
 		{"left behind by a race", func(o *reprise.Orchestration, f reprise.Future[int]) error {
-			reprise.Select(o, f, never.Start(o, reprise.None{})) // the activity is canceled first
+			_, _ = reprise.Race(o, f, never.Start(o, reprise.None{})) // the activity is canceled first
 			_, err := f.Await(o)
 			return err
 		}},
@@ -212,7 +213,7 @@ func TestCancelChildren(t *testing.T) {
 			if r.end.Status != history.Canceled || r.end.Failure.Message != "the child was canceled: enough" {
 				t.Errorf("%s %+v\n%s", r.end.Status, r.end.Failure, r.history())
 			}
-			if n := strings.Count(r.history(), "SubOrchestrationInstanceCanceled"); n != 1 || !strings.Contains(r.history(), `SubOrchestrationInstanceCanceled of=#0 request reason="enough"`) {
+			if n := strings.Count(r.history(), "SubOrchestrationInstanceCanceled"); n != 1 || !strings.Contains(r.history(), `SubOrchestrationInstanceCanceled of=#1 request reason="enough"`) {
 				t.Errorf("the child was not asked once:\n%s", r.history())
 			}
 		})
@@ -232,14 +233,14 @@ func TestScopes(t *testing.T) {
 			})
 			return n, err
 		}, "14"},
-		{"too late", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: too late", func(o *reprise.Orchestration, n int) (any, error) {
 			err := o.Within(time.Hour, func(o *reprise.Orchestration) error {
 				_, err := never.Call(o, reprise.None{})
 				return err
 			})
 			return []any{errors.Is(err, reprise.ErrTimeout), errors.Is(err, reprise.ErrCanceled), err.Error(), o.Canceled() == nil, o.Now().Sub(began).String()}, nil
 		}, `[true,true,"canceled: not done within 1h0m0s",true,"1h0m0s"]`},
-		{"nested, the outer one ends first", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: nested, the outer one ends first", func(o *reprise.Orchestration, n int) (any, error) {
 			var inner error
 			err := o.Within(time.Hour, func(o *reprise.Orchestration) error {
 				inner = o.Within(2*time.Hour, func(o *reprise.Orchestration) error { return o.Sleep(24 * time.Hour) })
@@ -255,7 +256,7 @@ func TestScopes(t *testing.T) {
 			})
 			return []any{errors.Is(inner, reprise.ErrTimeout), err, o.Now().Sub(began).String()}, nil
 		}, `[true,null,"1h1m0s"]`},
-		{"what is left open is canceled", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: what is left open is canceled", func(o *reprise.Orchestration, n int) (any, error) {
 			var f reprise.Future[int]
 			err := o.Scope(func(o *reprise.Orchestration) error {
 				f = never.Start(o, reprise.None{})
@@ -288,7 +289,7 @@ func TestScopes(t *testing.T) {
 		}, `[true,false,true,true]`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := both(t, with(c.fn), "test", "7", "never")
+			r := both(t, with(c.fn, rulesOf(c.name)...), "test", "7", "never")
 			if got := output(t, r); got != c.want {
 				t.Errorf("%s, want %s\n%s", got, c.want, r.history())
 			}
@@ -297,15 +298,14 @@ func TestScopes(t *testing.T) {
 }
 
 // A cancellation is recognized on every node.
-func TestCanceledErrorTravels(t *testing.T) {
+func TestTimeoutOfAScopeTravels(t *testing.T) {
 	r := both(t, with(func(o *reprise.Orchestration, n int) (any, error) {
 		return nil, o.Within(time.Hour, func(o *reprise.Orchestration) error {
 			return fmt.Errorf("step: %w", o.Sleep(24*time.Hour))
 		})
 	}), "test", "7")
 	err := reprise.ErrorOf(reprise.JSON, r.end.Failure)
-	var canceled *reprise.CanceledError
-	if !errors.Is(err, reprise.ErrCanceled) || !errors.Is(err, reprise.ErrTimeout) || !errors.As(err, &canceled) || canceled.Reason != "not done within 1h0m0s" {
+	if errors.Is(err, reprise.ErrCanceled) || !errors.Is(err, reprise.ErrTimeout) || !strings.Contains(err.Error(), "not done within 1h0m0s") {
 		t.Errorf("%v: %+v", err, r.end.Failure)
 	}
 	if r.end.Status != history.Failed { // the orchestration itself was not canceled
@@ -322,7 +322,7 @@ func TestDeadline(t *testing.T) {
 		want   string
 	}{
 		{"in time", func(o *reprise.Orchestration, n int) (any, error) { return n, o.Sleep(time.Minute) }, history.Completed, "7"},
-		{"too late", func(o *reprise.Orchestration, n int) (any, error) {
+		{"old rules: too late", func(o *reprise.Orchestration, n int) (any, error) {
 			err := o.Sleep(24 * time.Hour)
 			_ = o.Shielded(func(o *reprise.Orchestration) error { return o.Sleep(time.Minute) })
 			return nil, fmt.Errorf("%v, at %v: %w", errors.Is(err, reprise.ErrTimeout), o.Now().Sub(began), err)
@@ -335,7 +335,7 @@ func TestDeadline(t *testing.T) {
 		}, history.Canceled, "round 9: canceled: the orchestration's deadline has passed"},
 	} {
 		for _, rebuild := range []bool{false, true} {
-			r := &run{registry: with(c.fn)(), rebuild: rebuild}
+			r := &run{registry: with(c.fn, rulesOf(c.name)...)(), rebuild: rebuild}
 			r.execute(t, &history.ExecutionStarted{Name: "test", ExecutionID: "00ff", Input: history.Payload("7"), Deadline: began.Add(time.Hour)}, "instance")
 			got := string(r.end.Result)
 			if r.end.Failure != nil {
@@ -387,7 +387,7 @@ func TestLoopAfterCancellation(t *testing.T) {
 			r := both(t, with(func(o *reprise.Orchestration, n int) (_ any, err error) {
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
-				saga.Add("it", func(o *reprise.Orchestration) error { undone++; return o.Sleep(time.Minute) })
+				saga.OnFailure(o, "it", func(o *reprise.Orchestration) error { undone++; return o.Sleep(time.Minute) })
 				o.Go(func(o *reprise.Orchestration) {
 					_ = o.Sleep(2 * time.Hour)
 					ask.Start(o, "enough")

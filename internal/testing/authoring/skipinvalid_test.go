@@ -63,7 +63,7 @@ func TestSkipInvalid(t *testing.T) {
 		}, `"true 1h0m0s"`, 1},
 		"it does not win a race": {func(o *reprise.Orchestration, _ int) (any, error) {
 			raise(o, `"1"`)
-			first := reprise.Select(o, count.Receive(o), double.Start(o, 1))
+			first, _ := reprise.Race(o, count.Receive(o), double.Start(o, 1))
 			raise(o, `2`)
 			n, err := count.Await(o)
 			return []int{first, n}, err

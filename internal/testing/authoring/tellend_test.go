@@ -20,7 +20,7 @@ func TestTellEndToChecksTheEntity(t *testing.T) {
 			})
 	}
 	code, _ := r.Entity("inbox")
-	x := code.Begin(reprise.EntityInfo{Entity: "@inbox@a", Execution: "ff", MayFollow: true}, nil)
+	x := code.Begin(reprise.EntityInfo{Entity: "@inbox@a", Execution: "ff"}, nil)
 	x.Do("own", history.Trace{}, nil)
 	x.Do("foreign", history.Trace{}, nil)
 	b := x.Batch()

@@ -11,11 +11,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// begin runs the first episode of the orchestrator "test" at a format level, and returns its history.
-func begin(t *testing.T, r *reprise.Registry, level int, tags map[string]string) []history.Event {
+// begin runs the first episode of the orchestrator "test", and returns its history.
+func begin(t *testing.T, r *reprise.Registry, tags map[string]string) []history.Event {
 	t.Helper()
 	x := load(t, r)
-	x.SetFormatLevel(level)
 	arrived := []history.Event{
 		{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}},
 		{ID: history.NoID, Time: began, Body: &history.ExecutionStarted{Name: "test", ExecutionID: "00ff", Tags: tags}},
@@ -73,16 +72,13 @@ func TestNamedTimerKeepsItsTime(t *testing.T) {
 			{timer{"a", 1}, timer{"", 2}, false},
 			{timer{"", 1}, timer{"", 2}, false},
 		} {
-			past := begin(t, release(c.old), history.EffectsLevel, nil)
-			if got := history.Describe(past[2]); past[2].TimerName() != c.old.name || c.old.name != "" && !strings.Contains(got, `TimerCreated "a"`) {
+			past := begin(t, release(c.old), nil)
+			if got := history.Describe(past[3]); past[3].TimerName() != c.old.name || c.old.name != "" && !strings.Contains(got, `TimerCreated "a"`) {
 				t.Errorf("%s with %v has recorded %s", way, c.old, got)
 			}
 			if err := load(t, release(c.now)).Replay(past); (err == nil) != c.fits {
 				t.Errorf("%s from %v to %v: %v", way, c.old, c.now, err)
 			}
-		}
-		if past := begin(t, release(timer{"a", 1}), history.EffectsLevel-1, nil); past[2].Extra != nil {
-			t.Errorf("%s has written a note below its format level", way)
 		}
 	}
 }

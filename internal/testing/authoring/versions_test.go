@@ -127,7 +127,7 @@ func TestPatchAndChildVersion(t *testing.T) {
 		return r
 	}
 	r := both(t, registry, "test", "1")
-	if output(t, r) != "6" || !strings.Contains(r.history(), `#0 PatchApplied "new"`) || strings.Count(r.history(), "PatchApplied") != 1 ||
+	if output(t, r) != "7" || !strings.Contains(r.history(), `#1 PatchApplied "new"`) || strings.Count(r.history(), "PatchApplied") != 2 ||
 		!strings.Contains(r.history(), `version="2"`) || !strings.Contains(r.history(), `version="3"`) {
 		t.Errorf("%s\n%s", r.end.Result, r.history())
 	}
@@ -283,7 +283,7 @@ func TestHistoriesOfEarlierVersions(t *testing.T) {
 			if err := o.Sleep(time.Minute); err != nil {
 				return nil, err
 			}
-			reprise.Select(o, approved.Receive(o), other.Receive(o))
+			_, _ = reprise.Race(o, approved.Receive(o), other.Receive(o))
 			return reprise.WithTimeout(o, time.Minute, other.Receive(o))
 		}, []episode{
 			{[]history.Body{started}, []history.Body{&history.TimerCreated{FireAt: began.Add(time.Minute)}}},

@@ -44,7 +44,7 @@ func orderDoesNotMatter(o *reprise.Orchestration, m map[string]int) {
 	}
 	shop.Batch.Call(o, []any{sum, last, byRank, doubled})
 	for range m {
-		o.Sleep(1)
+		o.Timer(1)
 	}
 	keys := shop.Keys(m)
 	keys = keys[:0]

@@ -109,9 +109,9 @@ func coroutines(o *reprise.Orchestration) {
 	var mu reprise.Mutex
 	c := reprise.NewChannel[int](1)
 	group.Go(o, func(o *reprise.Orchestration) { c.Send(o, 1) })
-	mu.Lock(o)
-	group.Wait(o)
-	reprise.Select(o, o.Timer(time.Hour))
+	if mu.Lock(o) == nil && group.Wait(o) == nil {
+		reprise.All(o, o.Timer(time.Hour))
+	}
 }
 
 func activity(ctx context.Context, _ string) (int, error) { return time.Now().Hour(), ctx.Err() }
@@ -123,6 +123,3 @@ func notReplayed(c *reprise.OrchestrationCall, r *reprise.Registry) {
 	began := c.Now()
 	shop.Age.Handle(c.Orchestration, func(int) (time.Duration, error) { return time.Since(began), nil })
 }
-
-// Only edition 2 reports this.
-func uncheckedSelect(o *reprise.Orchestration) int { return reprise.Select(o, o.Timer(1), o.Timer(2)) }

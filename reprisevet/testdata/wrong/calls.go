@@ -14,7 +14,7 @@ func chains(o *reprise.Orchestration) {
 	shop.Clock.Read()                                   // want `deep.Clock.Read -> time.Now`
 	ping(3)                                             // want `wrong.ping -> wrong.pong -> time.Now`
 	now()                                               // want `wrong.now -> time.Now`
-	o.WaitUntil(isLate)                                 // want `wrong.isLate -> time.Now`
+	o.WaitUntil(isLate)                                 // want `wrong.isLate -> time.Now` `may have failed`
 	o.Go(func(o *reprise.Orchestration) { time.Now() }) // want `clock`
 	shop.Late(o)                                        // reported where it is declared
 }

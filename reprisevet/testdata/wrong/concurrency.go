@@ -30,7 +30,7 @@ func channels(o *reprise.Orchestration) {
 }
 
 func selects(o *reprise.Orchestration, c chan int) {
-	select { // want `selects on Go channels: select statement; use reprise.Select`
+	select { // want `selects on Go channels: select statement; use reprise.Race`
 	case <-c:
 		_ = time.Now() // want `clock`
 	case <-time.After(time.Hour):

@@ -1,10 +1,10 @@
-package edition2
+package canceled
 
 import (
-	"errors"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 type orch = reprise.Orchestration
@@ -14,16 +14,8 @@ var (
 	Release  = reprise.NewActivity[int, int]("release")
 )
 
-func approvesWhenCanceled(o *orch) error {
-	approval, deadline := Approved.Receive(o), o.Timer(time.Hour)
-	if reprise.Select(o, approval, deadline) == 1 { // want `takes a cancellation for a case: reprise.Select; use reprise.Race`
-		return errors.New("declined")
-	}
-	return nil
-}
-
-func checksItsSelect(o *orch) (int, error) {
-	first := reprise.Select(o, Approved.Receive(o), o.Timer(time.Hour))
+func checksItsRace(o *orch) (int, error) {
+	first, _ := reprise.Race(o, Approved.Receive(o), o.Timer(time.Hour))
 	return first, o.Canceled()
 }
 
@@ -37,7 +29,8 @@ func dropsErrors(o *orch, m *reprise.Mutex) bool {
 	if first, _ := reprise.Race(o, o.Timer(time.Hour)); first == 0 { // want `may have failed`
 		return false
 	}
-	var yes, _ = Approved.Await(o) // want `may have failed`
+	_, _ = oldruns.Select(o, o.Timer(time.Hour)) // want `may have failed`
+	var yes, _ = Approved.Await(o)               // want `may have failed`
 	return yes
 }
 
@@ -90,7 +83,6 @@ func watchesItsResult(o *orch) (err error) {
 }
 
 func registersUndos(o *orch, saga *reprise.Saga) {
-	saga.Add("the lease", release) // want `registers an undo that its status cannot name`
 	saga.OnFailure(o, "the lease", func(o *orch) error {
 		_ = o.Sleep(1)
 		return release(o)
