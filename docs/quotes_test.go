@@ -15,8 +15,6 @@ var (
 	// effects finds code of an orchestrator or an operation, and the calls with which an activity acts.
 	effects = regexp.MustCompile(`\bo [.,)]|\( e ,|\w \* reprise \. (Orchestration|EntityContext|Section)\b|\bSaga\b|` +
 		`\. (Call|Await|StartDetached|Attempt|Heartbeat|Spent|HoldAll|RunAndRaise|RunAndUpdate) \(|outbox \. (Once|Run)|\. Write \( ctx`)
-	// outdated finds what edition 2 replaces.
-	outdated = regexp.MustCompile(`reprise \. (Recommended|Select|AwaitEnd) \(`)
 	// gap is where a quote may leave code out: at an empty line outside of all braces.
 	gap = regexp.MustCompile(`\n\n(\S)`)
 )
@@ -52,11 +50,6 @@ func untested(code, tested string) string {
 	return ""
 }
 
-func lacksEdition(code string) bool {
-	code = tokens(code)
-	return outdated.MatchString(code) || strings.Count(code, " NewRegistry (") > strings.Count(code, " Edition ( 2 )")
-}
-
 // Each example runs under Explore. Each block of the manual that has effects quotes one, or a tested pattern.
 func TestQuotes(t *testing.T) {
 	var tested strings.Builder
@@ -69,14 +62,11 @@ func TestQuotes(t *testing.T) {
 		if example && !strings.Contains(files[path.Join(path.Dir(file), "explore_test.go")], "exploretest.Run(") {
 			t.Errorf("%s: no explore_test.go beside it calls exploretest.Run", file)
 		}
-		if lacksEdition(code) {
-			t.Errorf("%s is not written for edition 2", file)
-		}
 		tested.WriteString(tokens(code))
 	}
 	for page, text := range texts(t, ".md") {
 		manual := page == "README.md" || strings.HasPrefix(page, "examples/") || strings.HasPrefix(page, "docs/") && !strings.HasPrefix(page, "docs/internals/")
-		if !manual || page == "docs/reference/editions.md" || page == "docs/develop/analyzer.md" { // these show old and wrong code
+		if !manual || page == "docs/develop/analyzer.md" { // it shows wrong code
 			continue
 		}
 		for _, fenced := range block.FindAllString(text, -1) {
@@ -86,9 +76,6 @@ func TestQuotes(t *testing.T) {
 			}
 			if part := untested(m[1], tested.String()); part != "" {
 				t.Errorf("%s: this code is in no example, and not in docs/internal/patterns:\n%s", page, part)
-			}
-			if lacksEdition(m[1]) {
-				t.Errorf("%s: this code is not written for edition 2:\n%s", page, m[1])
 			}
 		}
 	}

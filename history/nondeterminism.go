@@ -20,7 +20,7 @@ type NondeterminismError struct {
 }
 
 // BadReleaseRecipe is the page that tells how to get out of a [NondeterminismError].
-const BadReleaseRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/versions.md#we-shipped-a-bad-release"
+const BadReleaseRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/develop/versioning.md#we-shipped-a-bad-release"
 
 // WaysOut is the hint for a person that goes with a [NondeterminismError].
 const WaysOut = "run the old release on one node, or put the change behind a patch marker (o.Patched), or give the new code a version; see " + BadReleaseRecipe
