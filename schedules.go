@@ -31,7 +31,7 @@ func ScheduleSignal[State, In, Out any](r *Registry, name string, e EntityRef[St
 }
 
 // ScheduleOption sets a part of a schedule: [Cron], [Every], [InZone], [IfRunning], [IfMissed],
-// [InputTemplate], [KeepLastResult], [ScheduleInQueue]. For other parts, write a function:
+// [InputTemplate], [ScheduleInQueue]. For other parts, write a function:
 //
 //	func(s *schedule.Spec) { s.Jitter = schedule.Duration(time.Minute) }
 type ScheduleOption func(*schedule.Spec)

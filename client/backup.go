@@ -45,7 +45,6 @@ type BackupPage struct {
 }
 
 // BeginBackup makes all partitions take part in a new cut. End it with [Client.EndBackup].
-// Error: [ErrRefused] if a node is too old.
 func (c *Client) BeginBackup(ctx context.Context) (Cut, error) {
 	what := c.general("begin-backup", "begin a backup")
 	what.long = true

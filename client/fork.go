@@ -7,40 +7,34 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Forked is what [Client.Fork] has started.
+// Forked is what [Client.ForkWith] has started.
 type Forked struct {
 	ID history.InstanceID
 	// Event is the position of the last event that the fork has from the other orchestration.
 	Event int
 }
 
-// Fork starts a new orchestration that begins with the history of another one, up to the event with the
-// given position, and runs on from there with the present code. [Client.History] says which position an
-// event has. It returns when that is committed. If the ID of the fork is empty, Fork makes one.
-//
-// The effects are real: activities, timers and sub-orchestrations for which the other orchestration waited
-// there start again. It stays as it is itself, and may still run.
-//
-// A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
-// and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] if a
-// fork cannot begin there, for example in a critical section or behind a step that a saga has undone, and
-// [ErrNotFound] if there is no such orchestration. A fork of a Go run needs
-// [Client.ForkWith] and [history.Undone.AllowRepeats], because it may repeat or undo the steps of the other one.
-func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, fork history.InstanceID) (Forked, error) {
-	return c.ForkWith(ctx, id, event, ForkOptions{ID: fork})
-}
-
 // ForkOptions are the options of [Client.ForkWith].
 type ForkOptions struct {
 	ID history.InstanceID // of the fork; empty: a random one
 	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
-	// the first of their results. For a Go run, add [history.Undone.AllowRepeats].
+	// the first of their results. Each fork needs [history.Undone.AllowRepeats].
 	Undone history.Undone
 }
 
-// ForkWith is [Client.Fork] with a choice for undone steps. To accept that the fork may repeat or undo steps of the
-// original, set [ForkOptions].Undone to history.Undone("").AllowRepeats(). [Client.PreviewFork] shows the plan, and
-// needs only the role read.
+// ForkWith starts a new orchestration that begins with the history of another one, up to the event with the
+// given position, and runs on from there with the present code. [Client.History] says which position an
+// event has. It returns when that is committed.
+//
+// The effects are real: activities, timers and sub-orchestrations for which the other orchestration waited
+// there start again, and the fork may undo steps of the other one. To accept that, set [ForkOptions].Undone to
+// history.Undone("").AllowRepeats(). [Client.PreviewFork] shows the plan, and needs only the role read. The other
+// orchestration stays as it is, and may still run.
+//
+// A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
+// and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] without that
+// consent or if a fork cannot begin there, for example in a critical section, and [ErrNotFound] if there is no such
+// orchestration.
 //
 // A fork relates to its original like this:
 //

@@ -239,10 +239,7 @@ func (s *workStreams) stream(ctx context.Context, to *link, cluster string, user
 		case <-ctx.Done():
 			return
 		}
-		// Recv reports the errors of Header and Send.
-		if header, _ := open.Header(); len(header.Get(tether.RenewsHeader)) > 0 {
-			user.follow(ctx, func(next string) { _ = stream.Send(tether.NewToken(next)) })
-		}
+		user.follow(ctx, func(next string) { _ = stream.Send(tether.NewToken(next)) }) // Recv reports the errors of Send
 	})
 	err = user.serve(stream)
 	if errors.Is(err, tether.ErrSilent) {

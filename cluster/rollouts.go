@@ -204,7 +204,7 @@ func (n *Node) findKeptRun(ctx context.Context, hub history.TaskHub, release str
 			return "", false, fmt.Errorf("look for the runs of release %q: %w", release, err)
 		}
 		for _, in := range list.Instances {
-			if (&partition.Record{Edition: in.Edition}).StaysWithRelease() {
+			if in.StaysWithRelease() {
 				return in.Ref.ID, false, nil
 			}
 		}

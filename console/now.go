@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -49,8 +48,11 @@ func loadNow(ctx context.Context, v *visit) (any, error) {
 	asking.Wait()
 	n := newNow(overview)
 	n.Upgrading = upgrading
-	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil || clusterErr != nil {
-		return n, cmp.Or(err, clusterErr)
+	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil {
+		return n, err
+	}
+	if clusterErr != nil { // the overview matters more
+		n.NodeProblems = append(n.NodeProblems, "could not ask whether an upgrade is unfinished: "+clusterErr.Error())
 	}
 	workers, err := v.client.Workers(ctx)
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package engine runs and replays one execution of an orchestrator.
 //
-// This package is not for users, though it stays compatible: write orchestrators with package
+// This package is not for users, and promises nothing: write orchestrators with package
 // reprise.
 //
 // An [Execution] takes events that arrived and returns the events that the user's code

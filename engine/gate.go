@@ -2,7 +2,7 @@ package engine
 
 import "github.com/reprise-run/reprise/history"
 
-// After a guarded rewind, the leader holds back what might double an old effect. A local activity would run before the
+// After a rewind, the leader holds back what might double an old effect. A local activity would run before the
 // leader hears of it. So each attempt gets an episode of its own: the leader may refuse the one before it and the one
 // after it, without repeating the attempt.
 

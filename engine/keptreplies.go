@@ -2,7 +2,7 @@ package engine
 
 import "github.com/reprise-run/reprise/history"
 
-// A guarded rewind keeps the replies that callers have got. The leader must learn whether the code gives the same again.
+// A rewind keeps the replies that callers have got. The leader must learn whether the code gives the same again.
 
 func (x *Execution) keptReply(u *history.UpdateRequested) *keptGroup {
 	return x.kept.groups[history.ReplyIntent(u.Name, u.Request)]

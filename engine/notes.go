@@ -37,6 +37,7 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
+	unnotedRead  int64            // see [Execution.takeClockRead]
 	acted        bool             // a step or a message was decided
 	inSaga       bool             // a saga has begun a step
 	queueAge     history.QueueAge // of the child that is being started
@@ -58,6 +59,9 @@ func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
 		h.x.kept.times.add(h.x.now)
+	}
+	if !h.x.readOnly {
+		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
 }
@@ -133,7 +137,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
+			e.Extra = history.Note{ClockRead: x.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
 	}
@@ -161,10 +165,11 @@ func (x *Execution) annotate(e *history.Event) {
 	unlisted := task != nil && x.current.unlisted == task && writes
 	x.current.unlisted = nil
 	guarded := writes && !x.notes.acted // without that note, a node of release 0.6 would allow any fork
+	clockRead := x.takeClockRead()
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && !guarded && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -174,7 +179,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, Recalled: recalled}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
 	if note.Guarded, note.Unlisted = guarded, unlisted; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}

@@ -43,3 +43,13 @@ func (x *Execution) hasOldRules() bool { return x.edition == 0 }
 
 // KeepEditionOf says that [Execution.Run] decides a recorded episode anew. If that is the first one, its rules stay.
 func (x *Execution) KeepEditionOf(episode []history.Event) { x.replay.redone = episode }
+
+// takeClockRead returns [history.Note].ClockRead for the next decision. While the cluster can go back to release 0.6, that
+// may rewind a run with the old rules without a guard. It needs the note to see that a step would get another time.
+func (x *Execution) takeClockRead() int64 {
+	read := x.notes.unnotedRead
+	if x.notes.unnotedRead = 0; x.replay.active || !x.hasOldRules() || x.level >= history.NewestLevel {
+		return 0
+	}
+	return read
+}

@@ -46,8 +46,8 @@ func (p *RetryPolicy) MostJitter(first, now, next time.Time) time.Duration {
 	return max(most, 0)
 }
 
-// jitterCode begins the entry in which a policy stores its jitter, as the last of its error codes. Release 0.3
-// refuses a policy with another field, but keeps a code that no error has. So the option needs no format level.
+// jitterCode begins the entry in which a policy stores its jitter, as the last of its error codes. No error has
+// such a code.
 const jitterCode = "\x00jitter="
 
 // codesAndJitter writes or reads the error codes of a policy, with its jitter.

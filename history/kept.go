@@ -64,7 +64,7 @@ type KeptDecision struct {
 	Unclear bool `msgpack:",omitempty"`
 }
 
-// NextLocal is the attempt of a local activity before which an episode has paused after a guarded rewind. The leader
+// NextLocal is the attempt of a local activity before which an episode has paused after a rewind. The leader
 // records that episode only if the attempt may run.
 type NextLocal struct {
 	Name   string

@@ -46,8 +46,8 @@ type Note struct {
 	Caller uint64
 	// Home names that release, if the parent runs on a Go worker, and not under old rules.
 	Home string
-	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. Only releases up to
-	// 0.6 write it, on the first step, message or end after that.
+	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. It is set on the
+	// first step, message or end after that. Only release 0.6 reads it.
 	ClockRead int64
 	// Recalled is set on a decision whose input a replay needs, for a retry or an undo. Go code sets it only for a large one.
 	Recalled bool
@@ -135,7 +135,7 @@ func (t *EpisodeTime) fields(c *pack.Codec) {
 // UndoNote says what a decision undoes.
 type UndoNote struct {
 	Step string // for people
-	// Tries are the decisions of the step. There are none for a function of Saga.Add.
+	// Tries are the decisions of the step. There are none for a function of Saga.OnFailure.
 	Tries []int32
 	// Since is the first decision after the saga began to undo its steps.
 	Since int32

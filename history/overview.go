@@ -104,8 +104,8 @@ type CodeUse struct {
 	Workers int `json:"workers,omitempty" msgpack:"-"`
 	// Edition2 counts the open ones whose history records their rules. NoEdition counts the others that have not begun,
 	// or whose code is not in Go. Use [CodeUse.OldRules] for the rest.
-	Edition2  int64 `json:"edition2,omitempty" msgpack:",omitempty"`
-	NoEdition int64 `json:"noEdition,omitempty" msgpack:",omitempty"`
+	Edition2  int64 `json:"-" msgpack:",omitempty"`
+	NoEdition int64 `json:"-" msgpack:",omitempty"`
 	// Schedules counts the schedules that will start it, also paused ones.
 	Schedules int64 `json:"schedules,omitempty" msgpack:"-"`
 }

@@ -34,7 +34,7 @@ const (
 	WaitsForQueue WaitKind = 16
 	// WaitsForCheck selects the instances with a [StepToCheck], also ended ones. Only filters have this kind.
 	WaitsForCheck WaitKind = 17
-	// WaitsForDecision is that of a run that has parked after a guarded rewind; see [Guard]. Lists have this kind.
+	// WaitsForDecision is that of a run that has parked after a rewind; see [Guard]. Lists have this kind.
 	WaitsForDecision WaitKind = 18
 )
 

@@ -35,7 +35,7 @@ type foundRows struct {
 
 	violations []Violation
 
-	held         map[int32]bool // decisions that a guarded rewind holds back; true: a step, false: a timer
+	held         map[int32]bool // decisions that a rewind holds back; true: a step, false: a timer
 	leftProgress bool           // see leaveProgress
 }
 

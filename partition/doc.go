@@ -2,7 +2,7 @@
 // change them. They turn an instance, its messages and an episode into rows to write and effects to
 // carry out.
 //
-// This package is not for users, though it stays compatible: read and change instances with
+// This package is not for users, and promises nothing: read and change instances with
 // package client.
 //
 // The package is pure: it has no clock, no I/O and no goroutines. Times are parameters, and rows are

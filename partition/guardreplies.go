@@ -25,7 +25,7 @@ func (w *rewinding) keepReplies(inline int) error {
 	return nil
 }
 
-// OwesReplies reports whether the instance must still claim a reply to an update after a guarded rewind.
+// OwesReplies reports whether the instance must still claim a reply to an update after a rewind.
 func (r *Record) OwesReplies() bool { return r.IsClaiming() && r.guard.claims.OwesReplies() }
 
 // claimReply takes the kept row of a reply, if it has one, and notes a difference in [Effects].otherReplies. id is its

@@ -8,7 +8,6 @@ import (
 )
 
 // Losses say how far an attempt is suspected of ending its process. Package internal/suspicion has the levels.
-// A leader of release 0.3 ignores them, and takes a hold for a back-off.
 type Losses struct {
 	// Level rises with each loss in a row.
 	Level int

@@ -36,7 +36,7 @@ type checks struct {
 	// kept is set by a turn of code that cleans up. [Record.CleansUp] would not do: the next execution may end before
 	// its first turn, or run on other code.
 	kept bool
-	// rewound are those that the code has forgotten in a guarded rewind, until it gets their outcomes again.
+	// rewound are those that the code has forgotten in a rewind, until it gets their outcomes again.
 	rewound []rewoundCheck
 }
 

@@ -1,7 +1,7 @@
 // Package raftlog runs many Raft groups on one node. It replicates batches of writes and
 // applies them to a Pebble store. It does not know what the writes mean.
 //
-// This package is not for users, though it stays compatible: run a node with package embedded.
+// This package is not for users, and promises nothing: run a node with package embedded.
 //
 // # Parts
 //

@@ -18,7 +18,7 @@ type snapshotStore struct{ group *Group }
 // Create implements raft.SnapshotStore.
 func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	if s.group.machine.record().applied < index { // see encodeBarrier
-		return nil, errors.New("the log ends with a barrier of release 0.2; upgrade all nodes, and try again")
+		return nil, errors.New("the log ends with a barrier of release 0.2; try again after the next write")
 	}
 	return &snapshotSink{group: s.group, meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,

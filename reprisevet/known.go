@@ -121,7 +121,7 @@ var (
 	// The order of these calls matters, although they have no parameter of the durableTypes.
 	durableMethods = names{reprisePath: "Orchestration.Timer Orchestration.Sleep* Orchestration.Wait* Orchestration.Go Orchestration.Background " +
 		"Orchestration.Within Orchestration.WithoutPlace Orchestration.Patched Orchestration.DeprecatePatch Orchestration.NewID " +
-		"Orchestration.Recorded Orchestration.Rand Orchestration.Cancel Saga.Add Asked.Reply"}
+		"Orchestration.Recorded Orchestration.Rand Orchestration.Cancel Asked.Reply"}
 	// The order of these calls does not matter, although they have such a parameter.
 	handlerSetters = names{reprisePath: "Query.Handle Update.Check"}
 	// Values of these types only name code, so it does not matter when a program sets them.

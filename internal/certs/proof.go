@@ -24,7 +24,7 @@ const (
 	challengeBytes = 32
 )
 
-// ErrNoProof means that the other side is not a node of the cluster, or is too old to prove it.
+// ErrNoProof means that the other side is not a node of the cluster.
 var ErrNoProof = errors.New("the other side did not prove that it belongs to the cluster")
 
 // DemandProof returns nil if the other side of a new connection belongs to the cluster. The caller

@@ -78,7 +78,7 @@ type EpisodeRequest struct {
 	// Kept returns the decisions from before a rewind that the recorded episodes have not repeated. It may be nil
 	// if there are none. Any goroutine may call it while the request runs. See [history.Episode].Compared.
 	Kept func(context.Context) ([]history.KeptDecision, error)
-	// Guarded is set while the run claims its steps after a guarded rewind. The leader must then allow each attempt of a
+	// Guarded is set while the run claims its steps after a rewind. The leader must then allow each attempt of a
 	// local activity.
 	Guarded bool
 	// Arrived holds the new events. The first one is OrchestratorStarted.

@@ -271,3 +271,6 @@ func (in *Instance) setOutcome(last []history.Event, output bool) {
 		in.Output = done.Result
 	}
 }
+
+// StaysWithRelease is [partition.Record.StaysWithRelease].
+func (in Instance) StaysWithRelease() bool { return in.Edition > 0 }

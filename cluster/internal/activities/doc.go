@@ -1,8 +1,5 @@
 // Package activities runs activities on the nodes of a cluster.
 //
-// This package is not for users, though it stays compatible: declare and limit activities with
-// package reprise.
-//
 // Each node has both sides. The [Dispatcher] serves the leaders on the node: it gives each
 // attempt of an activity to a node with room for it, and notices if that node dies. The
 // [Runner] runs attempts for the leaders of all nodes. It keeps to the limits of activities,

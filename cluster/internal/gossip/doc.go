@@ -1,6 +1,3 @@
 // Package gossip tells a node which other nodes of its cluster are alive, and what they say
 // of themselves. It wraps hashicorp/memberlist, which notices a death in about 1.4 s.
-//
-// This package is not for users, though it stays compatible: configure gossip with
-// cluster.Config, and list nodes with package client.
 package gossip

@@ -247,7 +247,7 @@ func (f *Feed) publish(sources map[peer.NodeID]*pulseSource) bool {
 // notices says what is wrong.
 func (f *Feed) notices(l *layout.Layout, sources map[peer.NodeID]*pulseSource) (notices []string) {
 	if l == nil {
-		return []string{fmt.Sprintf("Node %s belongs to no cluster yet.", f.pulses.self)}
+		return []string{fmt.Sprintf("Node %s belongs to no cluster yet, or waits for its upgrade.", f.pulses.self)}
 	}
 	for _, node := range l.Nodes {
 		s := sources[node.Name]

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// claims reports whether an instance still claims its steps after a guarded rewind, so that another rewind gives it
+// claims reports whether an instance still claims its steps after a rewind, so that another rewind gives it
 // decisions. Its status alone tells that only while it holds work back.
 func claims(f leader.Forecast) bool {
 	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil || awaitedOf(f.Instance, history.WaitsForDecision) > 0)

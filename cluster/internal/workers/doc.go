@@ -1,9 +1,6 @@
 // Package workers runs code on workers: programs in any language that connect to a node and speak the Durable
 // Task protocol.
 //
-// This package is not for users, though it stays compatible: connect a worker with a Durable
-// Task SDK (docs/develop/other-languages.md).
-//
 // Each node has three parts:
 //
 //   - The [Pool] has the workers that are connected to this node. It gives them work items and takes their answers.

@@ -77,3 +77,18 @@ func TestRedoneFirstTurnKeepsTheOldRules(t *testing.T) {
 		t.Errorf("it ends with %+v, %v", end, err)
 	}
 }
+
+func TestClockReadIsNotedOnlyWhileRelease06MayRewindWithoutAGuard(t *testing.T) {
+	code := func(o *reprise.Orchestration, _ int) (any, error) { return double.Call(o, o.Now().Day()) }
+	for _, c := range []struct {
+		rules string
+		level int
+		noted bool
+	}{{"old rules: ", history.NewestLevel - 1, true}, {"old rules: ", history.NewestLevel, false}, {"", history.NewestLevel - 1, false}} {
+		past, err := advanceWith(func(x *engine.Execution) { x.SetFormatLevel(c.level) }, with(code, rulesOf(c.rules)...)(), nil, startOfTest)
+		note, errNote := past[len(past)-1].Note()
+		if err := errors.Join(err, errNote); err != nil || (note.ClockRead != 0) != c.noted {
+			t.Errorf("%+v: the note is %+v, %v", c, note, err)
+		}
+	}
+}

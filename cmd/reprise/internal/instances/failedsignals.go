@@ -32,8 +32,8 @@ func FailedSignalsCommand(p *cli.Program) *cobra.Command {
 are kept for 7 days, at most 100 of one entity. "reprise dismiss" deletes them earlier.
 With -o json, each line is a signal, with up to 128 KiB of its input.
 
-With --events, it lists the events that found no open run instead. Those are kept if their
-sender or the ended run is Go code, and does not have old rules.`,
+With --events, it lists the events that found no open run instead. It lacks those between runs
+that have old rules, or that use one of Microsoft's SDKs alone.`,
 		Example: "  reprise failed-signals\n  reprise failed-signals --prefix @account@ -o json\n  reprise failed-signals --events",
 		Args:    cobra.NoArgs,
 	}

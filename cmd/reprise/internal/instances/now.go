@@ -36,12 +36,11 @@ While an upgrade of the cluster is not finished, a notice says that.`,
 	t.Flags(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		var notice string
-		var noticeErr error
 		var asking sync.WaitGroup // both calls wait for a node that hangs
-		asking.Go(func() { notice, noticeErr = upgradeNotice(ctx, c) })
+		asking.Go(func() { notice = upgradeNotice(ctx, c) })
 		o, err := c.Overview(ctx)
-		if asking.Wait(); err != nil || noticeErr != nil {
-			return cmp.Or(err, noticeErr)
+		if asking.Wait(); err != nil {
+			return err
 		}
 		workers, err := c.Workers(ctx)
 		if err != nil {
@@ -68,14 +67,15 @@ While an upgrade of the cluster is not finished, a notice says that.`,
 
 // upgradeNotice says what holds until an upgrade is finished. It is empty afterwards, and for a caller who may not
 // describe the cluster.
-func upgradeNotice(ctx context.Context, c *client.Client) (string, error) {
+func upgradeNotice(ctx context.Context, c *client.Client) string {
 	switch d, err := c.Cluster(ctx); {
 	case errors.Is(err, client.ErrDenied):
-		return "", nil
-	case err != nil || d.FormatLevel >= history.NewestLevel:
-		return "", err
+	case err != nil: // the overview matters more
+		return "Could not ask whether an upgrade is unfinished: " + err.Error()
+	case d.FormatLevel < history.NewestLevel:
+		return `The upgrade is not finished: runs follow the rules of release 0.6 with all its protections, and the cluster can still go back to it. "reprise cluster upgrade" finishes it.`
 	}
-	return `The upgrade is not finished: runs follow the rules of release 0.6, and the cluster can still go back to it. "reprise cluster upgrade" finishes it.`, nil
+	return ""
 }
 
 // overviewJSON has filters as flags, and no nulls.
