@@ -26,6 +26,8 @@ import (
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/worker"
 )
 
@@ -177,11 +179,23 @@ func TestAWorkerWaitsForEverAndSaysSoRarely(t *testing.T) {
 	})
 }
 
-func TestAClusterAtTheOldLevelRefusesAWorker(t *testing.T) {
-	node := startNode(t, cluster.Config{FormatLevel: 4})
-	w := start(t, dial(t, node.APIAddr()), greetings())
-	if <-w.ended; !errors.Is(w.err, client.ErrRefused) || !strings.Contains(w.err.Error(), "reprise cluster upgrade") {
-		t.Error(w.err)
+// The client of release 0.5 treats the end of a stream as this one does.
+func TestAWorkerOfRelease05GivesUpAtOnce(t *testing.T) {
+	offer := workerwire.Offer{Name: "old", About: history.GoWorker{Process: "1", Code: "1", Release: "0.5"}}
+	streams := 0
+	err := dial(t, startNode(t, cluster.Config{}).APIAddr()).ServeWork(t.Context(), tether.Caller{
+		Serve: func(stream tether.Stream) error {
+			streams++
+			conn := tether.New(t.Context(), stream)
+			if err := workerwire.Send(conn, workerwire.NoteOffer, offer); err != nil {
+				return err
+			}
+			return conn.Run(tether.Handlers{})
+		},
+		Accepted: func() { t.Error("the node has taken the worker") }, Log: slog.New(slog.DiscardHandler),
+	})
+	if !errors.Is(err, client.ErrInvalid) || !strings.Contains(err.Error(), "built with release 0.5") || streams != 1 {
+		t.Errorf("after %d streams: %v", streams, err)
 	}
 }
 

@@ -42,7 +42,7 @@ var tsAgent = reprise.NewOrchestrator[any, string]("agent") // in examples/types
 // TestAgent runs the agent of examples/typescript on three nodes, in a task hub, with tokens. It kills each node, and
 // workers, in the middle of answers and tool calls.
 func TestAgent(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and Node.js")
+	dose.ProofOnly(t, "starts three nodes and Node.js")
 	a := &agentTest{t: t, example: Open(t, "../..", "examples/typescript"), readers: map[string]reading{}}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

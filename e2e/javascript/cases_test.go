@@ -78,8 +78,6 @@ func operate(c *testcluster.Cluster, w http.ResponseWriter, r *http.Request) err
 	}
 	defer api.Close()
 	switch r.PathValue("command") {
-	case "park":
-		return api.SetTaskHub(ctx, hub, &history.HubSettings{ParkNondeterministic: true})
 	case "cancel":
 		return client.Attach(api, reprise.NewOrchestrator[any, any]("waits"), id).Cancel(ctx)
 	case "let-fail":

@@ -15,7 +15,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
@@ -35,7 +34,7 @@ await worker.start();`
 // The activities of our TypeScript package run once, although the node of their worker goes away. With -slow, they
 // outlast the grace, and the node also goes without closing its connections.
 func TestActivitiesOutliveTheirNode(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and Node.js")
+	dose.ProofOnly(t, "starts three nodes and Node.js")
 	kill := (*testcluster.Node).Kill
 	if !*slowFlag {
 		loseNode(t, kill, 5*time.Second)
@@ -56,7 +55,6 @@ func loseNode(t *testing.T, strike func(*testcluster.Node) error, runsOn time.Du
 	api, err := client.Dial(c.APIAddrs()[1:], client.WithPatience(time.Minute))
 	must(t, err)
 	defer api.Close()
-	must(t, api.SetTaskHub(ctx, history.DefaultTaskHub, &history.HubSettings{Edition: 2}, history.HubEdition))
 
 	var charges atomic.Int32
 	allBegun := make(chan struct{})

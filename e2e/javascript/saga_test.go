@@ -33,7 +33,7 @@ var (
 // TestSaga runs the payment saga of examples/typescript on three nodes. Each order meets one fault at one point, and is
 // rewound if it fails. A ledger outside the workers judges each end.
 func TestSaga(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and Node.js")
+	dose.ProofOnly(t, "starts three nodes and Node.js")
 	example := Open(t, "../..", "examples/typescript")
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -127,7 +127,7 @@ func catchNaiveSaga(ctx context.Context, s *shop) {
 	}
 }
 
-// shop is a task hub of edition 2 with its own workers and services. One goroutine calls its methods.
+// shop is a task hub with its own workers and services. One goroutine calls its methods.
 type shop struct {
 	t       *testing.T
 	example Project
@@ -144,7 +144,6 @@ func openShop(ctx context.Context, t *testing.T, example Project, c *testcluster
 	api, err := client.Dial(c.APIAddrs(), client.WithTaskHub(hub), client.WithPatience(time.Minute))
 	must(t, err)
 	t.Cleanup(func() { api.Close() })
-	must(t, api.SetTaskHub(ctx, hub, &history.HubSettings{Edition: 2}, history.HubEdition))
 	s := &shop{t: t, example: example, cluster: c, api: api}
 	services := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if o, ok := s.orders.Load(r.FormValue("order")); ok {

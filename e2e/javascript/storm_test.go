@@ -30,7 +30,7 @@ var jsStorm = reprise.NewOrchestrator[int, []int]("storm") // in storm.js
 // TestStorm kills workers and nodes at random while 64 orchestrations at a time run on JavaScript
 // workers. Each must end with the right result, and record each activity once.
 func TestStorm(t *testing.T) {
-	dose.FullOnly(t, "starts three nodes and Node.js")
+	dose.ProofOnly(t, "starts three nodes and Node.js")
 	s := storm{t: t, project: project(t), ended: make(chan struct{})}
 	ctx, cancel := context.WithTimeout(t.Context(), *stormFlag+3*time.Minute)
 	defer cancel()

@@ -53,20 +53,6 @@ func TestTypeScript(t *testing.T) {
 		t.Setenv("NODE_OPTIONS", "--no-experimental-require-module") // as in Jest
 		passes(t, installed, "{esm,cjs}/main.js")
 	})
-	t.Run("programs of the last release", func(t *testing.T) {
-		releases.NeedHistory(t)
-		last, err := releases.Newest()
-		must(t, err)
-		const tests = "typescript/test/node.test.ts" // the others import private files
-		must(t, releases.Checkout(ctx, last.Commit, installed.dir, "examples/typescript", tests))
-		must(t, os.CopyFS(installed.dir, fstest.MapFS{
-			"typescript/src/index.ts":   {Data: []byte(`export * from "@reprise-run/durabletask";`)},
-			"typescript/src/testing.ts": {Data: []byte(`export * from "@reprise-run/durabletask/testing";`)},
-			"released.json":             {Data: []byte(`{"extends": "./examples/typescript/tsconfig.json", "include": ["examples", "typescript"]}`)},
-		}))
-		compile(t, "--project", "released.json")
-		passes(t, installed, "{examples/typescript/*.test.ts,"+tests+"}")
-	})
 }
 
 // packed returns a copy of the example outside the checkout, with the package installed from the file of "npm pack".

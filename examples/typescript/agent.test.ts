@@ -10,7 +10,7 @@ const mock = new Mock();
 mock.pace = () => undefined;
 const provider = new Provider(await mock.listen(0));
 
-const node = await DevNode.start({ edition: 2 });
+const node = await DevNode.start();
 after(async () => {
   await node.stop();
   mock.server.close();

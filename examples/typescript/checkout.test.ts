@@ -9,7 +9,7 @@ const mock = new Mock();
 const shop = new Shop(await mock.listen(0));
 const { ledger } = mock.shop;
 
-const node = await DevNode.start({ edition: 2 });
+const node = await DevNode.start();
 after(async () => {
   await node.stop();
   mock.server.close();

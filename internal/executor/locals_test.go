@@ -39,15 +39,21 @@ func TestLocals(t *testing.T) {
 		i := newInstance("a", "caller")
 		req := i.request(&history.ExecutionStarted{Name: i.name, ExecutionID: "e", Input: history.Payload(`"` + name + `"`)})
 		req.Fence = history.Fence{Epoch: 7, N: 9}
-		return e.Episode(ctx, req)
+		episode, err := e.Episode(ctx, req)
+		if err != nil || !episode.Paused() {
+			return episode, err
+		}
+		// An attempt that asks for its key goes on after a commit.
+		i.recorded, i.episodes = append(req.Arrived, episode.Decided...), 1
+		return e.Episode(ctx, i.request())
 	}
 	episode, err := call(t.Context(), "tells")
 	if err != nil || string(episode.Completion().Result) != `"default/a/e/0 0000000000000007-0000000000000009"` {
-		t.Errorf("tells: %v, %v", episode.Decided, err)
+		t.Errorf("tells: %+v, %v", episode.Completion(), err)
 	}
 	episode, err = call(t.Context(), "panics")
-	if err != nil || episode.Completion().Failure == nil || episode.Completion().Failure.Message != "boom" {
-		t.Errorf("panics: %v, %v", episode.Decided, err)
+	if err != nil || episode.Completion().Failure == nil || !strings.HasPrefix(episode.Completion().Failure.Message, "panic: boom\ncheck by hand") {
+		t.Errorf("panics: %+v, %v", episode.Completion().Failure, err)
 	}
 	if _, err := call(t.Context(), "elsewhere"); !errors.Is(err, contract.ErrUnbound) || !strings.Contains(err.Error(), `"elsewhere"`) {
 		t.Errorf("elsewhere: %v", err)

@@ -64,7 +64,19 @@ func smallExecutorOf(t *testing.T, r *reprise.Registry) *Orchestrators {
 // mib is every result, so that the histories of the tests take no memory.
 var mib = make(history.Payload, 1<<20)
 
-func fetched(id int) history.Body { return &history.TaskCompleted{TaskID: int32(id), Result: mib} }
+// fetched is [completed] with a large result.
+func fetched(number int) history.Body {
+	return &history.TaskCompleted{TaskID: firstCall + int32(number), Result: mib}
+}
+
+// turnWith returns a recorded turn that makes the call with a number.
+func (i *instance) turnWith(arrived history.Body, number int, call *history.TaskScheduled) []history.Event {
+	turn := i.request(arrived).Arrived
+	if number == 0 {
+		turn = append(turn, history.Event{Body: history.EditionRecord(2)})
+	}
+	return append(turn, history.Event{ID: firstCall + int32(number), Body: call})
+}
 
 // Together the histories are twenty times as large as the cache.
 func TestCacheCountsWhatExecutionsHold(t *testing.T) {
@@ -113,7 +125,7 @@ func TestReplayOfAHistoryLargerThanTheNode(t *testing.T) {
 			req.Pages = func(_ context.Context, fn func([]history.Event) error) error {
 				var arrived history.Body = &history.ExecutionStarted{Name: name, ExecutionID: "e"}
 				for step := range steps + 1 {
-					if err := fn(append(in.request(arrived).Arrived, history.Event{ID: int32(step), Body: &history.TaskScheduled{Name: "fetch"}})); err != nil {
+					if err := fn(in.turnWith(arrived, step, &history.TaskScheduled{Name: "fetch"})); err != nil {
 						return err
 					}
 					arrived = fetched(step)
@@ -121,7 +133,7 @@ func TestReplayOfAHistoryLargerThanTheNode(t *testing.T) {
 				return nil
 			}
 			episode, err := e.Episode(t.Context(), req)
-			if !errors.Is(err, want) || err == nil && episode.Decided[0].ID != steps+1 {
+			if !errors.Is(err, want) || err == nil && episode.Decided[0].ID != firstCall+steps+1 {
 				t.Errorf("decided %v with error %v, want %v", episode.Decided, err, want)
 			}
 		})
@@ -136,7 +148,7 @@ func TestRecordedInputsOfASagaHaveABound(t *testing.T) {
 		want     error
 	}{"conversation": {100, nil}, "unrelated": {len(mib), contract.ErrNoMemory}} {
 		t.Run(name, func(t *testing.T) {
-			r := reprise.NewRegistry(reprise.Recommended())
+			r := reprise.NewRegistry()
 			reprise.Bind(r, reprise.NewOrchestrator[int, int]("saga"), func(o *reprise.Orchestration, _ int) (_ int, err error) {
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
@@ -147,19 +159,19 @@ func TestRecordedInputsOfASagaHaveABound(t *testing.T) {
 			})
 			e, in := smallExecutorOf(t, r), newInstance("a", "saga")
 			input, random := slices.Clone(mib), rand.NewChaCha8([32]byte{})
-			req := in.request(&history.TaskCompleted{TaskID: steps - 1})
+			req := in.request(completed(steps - 1))
 			req.Episodes = steps
 			req.Pages = func(_ context.Context, fn func([]history.Event) error) error {
 				var arrived history.Body = &history.ExecutionStarted{Name: "saga", ExecutionID: "e"}
-				for step := range int32(steps) {
+				for step := range steps {
 					input = append(input[c.newBytes:], make([]byte, c.newBytes)...)
 					if _, err := random.Read(input[len(input)-c.newBytes:]); err != nil {
 						return err
 					}
-					if err := fn(append(in.request(arrived).Arrived, history.Event{ID: step, Body: &history.TaskScheduled{Name: "fetch", Input: input}})); err != nil {
+					if err := fn(in.turnWith(arrived, step, &history.TaskScheduled{Name: "fetch", Input: input})); err != nil {
 						return err
 					}
-					arrived = &history.TaskCompleted{TaskID: step}
+					arrived = completed(int32(step))
 				}
 				return nil
 			}
@@ -180,7 +192,7 @@ func TestKeptExecutionHoldsNoPayloads(t *testing.T) {
 	in.start(t, e)
 	payloads := func() []weak.Pointer[byte] {
 		result := make(history.Payload, 1000)
-		episode, err := e.Episode(t.Context(), in.request(&history.TaskCompleted{Result: result}))
+		episode, err := e.Episode(t.Context(), in.request(&history.TaskCompleted{TaskID: firstCall, Result: result}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +222,7 @@ func TestALargeTurnReservesMemoryAsItGrows(t *testing.T) {
 	defer e.Close(t.Context())
 	var reserved []int
 	req := newInstance("a", "hoards").request(&history.ExecutionStarted{Name: "hoards", ExecutionID: "e", Input: history.Payload("3")})
-	req.FormatLevel, req.Reserve = history.EffectsLevel, func(bytes int) { reserved = append(reserved, bytes/item) }
+	req.Reserve = func(bytes int) { reserved = append(reserved, bytes/item) }
 	episode, err := e.Episode(t.Context(), req)
 	if want := []int{3, 4, 5, 6, 7, 8, 9}; err != nil || !slices.Equal(slices.Compact(reserved), want) {
 		t.Errorf("it reserved %v items, want %v (%v)", reserved, want, err)

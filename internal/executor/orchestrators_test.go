@@ -29,7 +29,8 @@ type instance struct {
 	name      string
 	episodes  int64
 	recorded  []history.Event
-	histories int // how often the history was read
+	letFail   bool // a panic fails the run
+	histories int  // how often the history was read
 }
 
 func newInstance(id, name string) *instance {
@@ -43,7 +44,7 @@ func (i *instance) request(bodies ...history.Body) contract.EpisodeRequest {
 	}
 	recorded := i.recorded
 	return contract.EpisodeRequest{
-		Key: i.key, Name: i.name, Episodes: i.episodes, Arrived: arrived,
+		Key: i.key, Name: i.name, Episodes: i.episodes, Arrived: arrived, LetFail: i.letFail,
 		History: func(context.Context) ([]history.Event, error) { i.histories++; return recorded, nil },
 	}
 }
@@ -66,8 +67,12 @@ func (i *instance) start(t *testing.T, e *Orchestrators) history.Episode {
 	return i.episode(t, e, &history.ExecutionStarted{Name: i.name, ExecutionID: "e", Input: history.Payload("3")})
 }
 
-func completed(id int32) history.Body {
-	return &history.TaskCompleted{TaskID: id, Result: history.Payload("1")}
+// firstCall is the ID of a run's first call. Its first decision records its rules.
+const firstCall = 1
+
+// completed returns the result of a call. The first one has the number 0.
+func completed(number int32) history.Body {
+	return &history.TaskCompleted{TaskID: firstCall + number, Result: history.Payload("1")}
 }
 
 // registry has two orchestrators. "count" runs as many activities as its input says, and
@@ -282,7 +287,7 @@ func TestStuck(t *testing.T) {
 		if err := <-first; err != nil {
 			t.Errorf("first: %v", err)
 		}
-		if n := <-second; n != 1 {
+		if n := <-second; n != firstCall+1 {
 			t.Errorf("the second decided %d", n)
 		}
 		if err := e.Close(t.Context()); err != nil {

@@ -68,7 +68,7 @@ func burstingRegistry() *reprise.Registry {
 		case "saga":
 			var saga reprise.Saga
 			var err error = errNo
-			saga.Add("it", func(*reprise.Orchestration) error { burst(); return nil })
+			saga.OnFailure(o, "it", func(*reprise.Orchestration) error { burst(); return nil })
 			saga.Compensate(o, &err)
 			return 0, err
 		case "local activity":
@@ -89,10 +89,7 @@ func TestPanicStacksShowUserCodeOnly(t *testing.T) {
 	defer e.Close(t.Context())
 	check := func(way string, f *history.Failure) {
 		t.Helper()
-		for f != nil && f.Stack == "" && len(f.Inner) > 0 {
-			f = f.Inner[len(f.Inner)-1]
-		}
-		if f == nil || f.Message != "boom" || !strings.Contains(f.Stack, "executor.burst\n") {
+		if f = withStack(f); f == nil || f.Message != "boom" || !strings.Contains(f.Stack, "executor.burst\n") {
 			t.Errorf("%s: %+v", way, f)
 			return
 		}
@@ -104,6 +101,7 @@ func TestPanicStacksShowUserCodeOnly(t *testing.T) {
 	}
 	start := func(way string) (*instance, history.Episode) {
 		i := newInstance(way, "ways")
+		i.letFail = true
 		return i, i.episode(t, e, &history.ExecutionStarted{Name: i.name, ExecutionID: "e", Input: history.Payload(strconv.Quote(way))})
 	}
 	for _, way := range []string{"orchestrator", "interceptor", "scope", "coroutine", "saga", "local activity"} {
@@ -115,7 +113,7 @@ func TestPanicStacksShowUserCodeOnly(t *testing.T) {
 		}
 	}
 	i, _ := start("retry handler")
-	check("retry handler", i.episode(t, e, &history.TaskFailed{TaskID: 0, Failure: &history.Failure{Message: "no"}}).Completion().Failure)
+	check("retry handler", i.episode(t, e, &history.TaskFailed{TaskID: firstCall, Failure: &history.Failure{Message: "no"}}).Completion().Failure)
 
 	i, _ = start("")
 	updated := i.episode(t, e, &history.UpdateRequested{Request: "1", Name: doBurst.Name(), Input: history.Payload(`""`)})
@@ -174,6 +172,7 @@ func TestCallSitesAreUserCode(t *testing.T) {
 	defer e.Close(t.Context())
 	for _, way := range []string{"orchestrator", "scope", "coroutine", "update handler"} {
 		i := newInstance(way, "ways")
+		i.letFail = true
 		i.episode(t, e, &history.ExecutionStarted{Name: i.name, ExecutionID: "e", Input: history.Payload(strconv.Quote(way))},
 			&history.UpdateRequested{Request: "1", Name: doBurst.Name(), Input: history.Payload(`""`)})
 		for n, event := range i.recorded {
@@ -188,4 +187,17 @@ func TestCallSitesAreUserCode(t *testing.T) {
 			t.Errorf("%s: %v; it should name %s", way, err, site)
 		}
 	}
+}
+
+// withStack returns the first failure in f that has a stack, or nil.
+func withStack(f *history.Failure) *history.Failure {
+	if f == nil || f.Stack != "" {
+		return f
+	}
+	for _, inner := range f.Inner {
+		if found := withStack(inner); found != nil {
+			return found
+		}
+	}
+	return nil
 }

@@ -26,7 +26,7 @@ func (r refusing) Operations(context.Context, contract.EntityRequest) (history.B
 
 func TestReasonsReachTheLeader(t *testing.T) {
 	host := func(err error) Call { return NewHost(refusing{err: err}, refusing{err: err}).Serve }
-	oldHost := func(err error) Call { return func(context.Context, string, []byte) ([]byte, error) { return nil, err } }
+	refuses := func(err error) Call { return func(context.Context, string, []byte) ([]byte, error) { return nil, err } }
 	key := reason.NoKey.With("0a")
 	onlyText := contract.Because(contract.ErrCodec, "the payload key is missing: its ID is 0a")
 	for name, c := range map[string]struct {
@@ -34,15 +34,15 @@ func TestReasonsReachTheLeader(t *testing.T) {
 		is    error
 		want  reason.Reason
 	}{
-		"other words":     {host(key.Mark(contract.Because(contract.ErrCodec, "locked"))), contract.ErrCodec, key},
-		"words of a user": {host(onlyText), contract.ErrCodec, reason.Reason{}},
-		"unknown name":    {host(contract.ErrUnbound), contract.ErrUnbound, reason.UnknownName.With()},
-		"withheld":        {host(contract.ErrWithheld), contract.ErrWithheld, reason.Withheld.With()},
-		"0.4 lacks a key": {oldHost(onlyText), contract.ErrCodec, key},
-		"0.4 withholds":   {oldHost(contract.ErrWithheld), contract.ErrWithheld, reason.Withheld.With()},
+		"other words":              {host(key.Mark(contract.Because(contract.ErrCodec, "locked"))), contract.ErrCodec, key},
+		"words of a user":          {host(onlyText), contract.ErrCodec, reason.Reason{}},
+		"unknown name":             {host(contract.ErrUnbound), contract.ErrUnbound, reason.UnknownName.With()},
+		"withheld":                 {host(contract.ErrWithheld), contract.ErrWithheld, reason.Withheld.With()},
+		"only the text of a key":   {refuses(onlyText), contract.ErrCodec, key},
+		"withheld before the host": {refuses(contract.ErrWithheld), contract.ErrWithheld, reason.Withheld.With()},
 	} {
 		call := Open(Seal(c.serve))
-		_, _, ofEpisode := Episode(t.Context(), call, &contract.EpisodeRequest{FormatLevel: history.EffectsLevel}, 1)
+		_, _, ofEpisode := Episode(t.Context(), call, &contract.EpisodeRequest{}, 1)
 		_, ofEntity := Operations(t.Context(), call, &contract.EntityRequest{})
 		for _, err := range []error{ofEpisode, ofEntity} {
 			if got := contract.ReasonOf(err); got != c.want || !errors.Is(err, c.is) {

@@ -18,8 +18,7 @@ import (
 
 // running returns a table whose batches arrive on a channel.
 func running(t *testing.T) (*Table, chan Batch) {
-	table, sent := New(nil), make(chan Batch, 1000)
-	table.Allow()
+	table, sent := New(), make(chan Batch, 1000)
 	go table.Run(t.Context(), func(all []Batch) {
 		for _, b := range all {
 			sent <- b
@@ -132,23 +131,6 @@ func TestRefusalEndsTheWrites(t *testing.T) {
 	}
 }
 
-func TestWritesWaitUntilTheyAreAllowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var table *Table
-		asked := 0
-		table = New(func() {
-			if asked++; asked == 3 {
-				table.Allow()
-			}
-		})
-		b := table.Open(contract.AttemptID{})
-		write(t, b, "1", false)
-		if write(t, b, "2", false); asked != 3 {
-			t.Errorf("it has asked %d times", asked)
-		}
-	})
-}
-
 func TestLimitsOfOneAttempt(t *testing.T) {
 	b := NewHeld()
 	for i := range history.MaxStreams + 1 {
@@ -163,8 +145,7 @@ func TestLimitsOfOneAttempt(t *testing.T) {
 
 // Only so can a leader tell that it lacks items which an earlier one has confirmed.
 func TestTheResultCountsConfirmedItems(t *testing.T) {
-	table := New(nil)
-	table.Allow()
+	table := New()
 	b := table.Open(contract.AttemptID{})
 	if err := b.Write(t.Context(), "s", []byte("a"), false); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import { type Turn, wrapStatus } from "./turn.ts";
 export class Repairs {
   readonly #o: OrchestrationContext;
   readonly #turn: Turn;
-  /** The first and the last fault of each earlier turn with repairs. Undefined if the server cannot record any. */
+  /** The first and the last fault of each earlier turn with repairs. Undefined if the run began with a descriptor. */
   readonly #recorded: number[][] | undefined;
   #faults = 0;
   #stated = false;
@@ -24,7 +24,7 @@ export class Repairs {
     const fault = ++this.#faults;
     if (this.#o.isReplaying) return this.#recorded?.some(([first = 0, last = 0]) => first <= fault && fault <= last) ?? false;
     if (!this.#recorded) {
-      this.#turn.warn(`left a fault of the SDK unrepaired in run "${this.#o.instanceId}": upgrade the cluster to format level 7`);
+      this.#turn.warn(`left a fault of the SDK unrepaired in run "${this.#o.instanceId}": it began under bindOrchestrator, so bind it that way again`);
       return false;
     }
     if (!this.#stated) wrapStatus(this.#o, () => ({ "reprise.repaired": [fault, this.#faults] }));

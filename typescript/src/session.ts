@@ -100,8 +100,8 @@ export class Session {
     const over = new AbortController();
     const late = pause(Math.min(lastItemMs, this.#sdk._shutdownTimeoutMs), over.signal).then(() => Promise.reject(new Error("no answer in time")));
     try {
-      const ended = await Promise.race([intake.ended.then(() => true), intake.end(() => this.metadata(), over.signal), late]);
-      if (ended) this.#sdk._responseStream = null; // the SDK would wait a second for its end
+      await Promise.race([intake.ended, intake.end(() => this.metadata()), late]);
+      this.#sdk._responseStream = null; // the SDK would wait a second for its end
     } catch (error) {
       this.#sdk._logger.warn(`failed to tell the node about the stop; work that was on its way may wait for the grace period: ${asError(error).message}`);
     } finally {

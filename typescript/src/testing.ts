@@ -9,8 +9,6 @@ import { Worker } from "./worker.ts";
 export interface DevOptions {
   /** The program reprise. The default is $REPRISE_BINARY, else that of the package @reprise-run/cli, else the PATH's. */
   binary?: string;
-  /** The edition of its task hubs. Give it that of your cluster. */
-  edition?: 0 | 2;
   /** Further flags of "reprise dev". */
   flags?: string[];
 }
@@ -35,9 +33,8 @@ export class DevNode implements AsyncDisposable {
   }
 
   /** Resolves when the node is ready. */
-  static async start({ binary = findBinary(), edition, flags = [] }: DevOptions = {}): Promise<DevNode> {
+  static async start({ binary = findBinary(), flags = [] }: DevOptions = {}): Promise<DevNode> {
     const args = ["dev", "--api-addr", "127.0.0.1:0", "--http", "127.0.0.1:0", ...flags];
-    if (edition) args.push("--edition", String(edition));
     const child = spawn(binary, args, { env: environment(), stdio: ["ignore", "pipe", "pipe"] });
     const closed = new Promise((resolve) => child.once("close", resolve));
     const kill = () => void child.kill("SIGKILL");

@@ -13,7 +13,6 @@ export interface Turn {
 /** The private members of the SDK's worker that get a work item. */
 interface Internals {
   _executeOrchestratorInternal(request: OrchestratorRequest, ...rest: unknown[]): Promise<void>;
-  _checkVersionCompatibility(request: OrchestratorRequest): { compatible: boolean; errorType?: string; errorMessage?: string };
   _logger: { warn(message: string): void };
 }
 
@@ -34,17 +33,6 @@ export function turnsOn(worker: TaskHubGrpcWorker): (o: OrchestrationContext) =>
       history: () => (request ? [...request.getPasteventsList(), ...request.getNeweventsList()] : []),
       warn: (message) => sdk._logger.warn(message),
     };
-  };
-}
-
-/** Makes the worker log and abandon the first turn of these orchestrators, if the server would ignore their edition. */
-export function requireEdition(worker: TaskHubGrpcWorker, names: ReadonlySet<string>): void {
-  const sdk = worker as unknown as Internals;
-  const check = sdk._checkVersionCompatibility.bind(sdk);
-  sdk._checkVersionCompatibility = (request) => {
-    const name = request.getNeweventsList().find((event) => event.hasExecutionstarted())?.getExecutionstarted()?.getName();
-    if (name === undefined || !names.has(name) || request.getPropertiesMap().has("reprise.edition")) return check(request);
-    return { compatible: false, errorType: "ServerTooOld", errorMessage: `"${name}" needs edition 2: upgrade the cluster to format level 7` };
   };
 }
 

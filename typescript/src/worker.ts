@@ -9,7 +9,7 @@ import type { Orchestrator } from "./orchestrator.ts";
 import { Session } from "./session.ts";
 import type { Steps } from "./steps.ts";
 import { Publish } from "./stream.ts";
-import { requireEdition, turnsOn } from "./turn.ts";
+import { turnsOn } from "./turn.ts";
 
 /** Without pings, a worker would not notice within the grace of its activities that the machine of its node is gone. */
 const keepalive = { "grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 5000 };
@@ -19,7 +19,6 @@ export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
   readonly #runners = new Set<Runner>();
   readonly #turnOf = turnsOn(this);
-  readonly #descriptors = new Set<string>();
   #session: Session | undefined;
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
@@ -27,7 +26,6 @@ export class Worker extends TaskHubGrpcWorker {
     const withDefaults = { workItemFilters: "auto" as const, ...options, options: { ...keepalive, ...options.options } };
     super(connection.forSdk(withDefaults, () => this.#session?.metadata() ?? connection.metadata()));
     this.#connection = connection;
-    requireEdition(this, this.#descriptors);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
   }
 
@@ -38,9 +36,7 @@ export class Worker extends TaskHubGrpcWorker {
     if (options.heartbeatTimeout !== undefined) milliseconds(options.heartbeatTimeout); // throws now, not in an attempt
     this.addNamedActivity(name, (context, envelope: unknown) => {
       if (!isEnvelope(envelope)) {
-        throw new RepriseDoNotRetry(
-          `activity "${name}" got no envelope: call it with Activity.call or the tag reprise.envelope, on Reprise 0.5 or newer`,
-        );
+        throw new RepriseDoNotRetry(`activity "${name}" got no envelope: call it with Activity.call or the tag reprise.envelope`);
       }
       const runner = new Runner(this.#connection, envelope, options);
       this.#runners.add(runner);
@@ -53,7 +49,6 @@ export class Worker extends TaskHubGrpcWorker {
   /** Gives an orchestrator its function. Its runs get a cancellation as the error RunCanceled. Call it before start. */
   bindOrchestrator<In, Out>(orchestrator: Orchestrator<In, Out>, run: (o: OrchestrationContext, input: In) => Steps<NoInfer<Out>>): this {
     super.addNamedOrchestrator(orchestrator.name, this.#driven(run, true));
-    this.#descriptors.add(orchestrator.name);
     return this;
   }
 

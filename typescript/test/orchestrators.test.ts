@@ -61,14 +61,13 @@ test("old and new workers take turns, and each fault replays as it went", async 
   await run.play("ok ship => return");
 });
 
-test("a server of 0.5 gets no wrapper, and no run of a descriptor begins", async () => {
-  const [plain, descriptor] = [new Turns("plain", order), new Turns("descriptor", order)];
-  for (const run of [plain, descriptor]) run.properties.clear();
-  await plain.play(both, "fail charge =>", "ok reserve => ship");
-  assert.equal(plain.status, undefined);
-  await assert.rejects(descriptor.start(), /abandoned/);
-  plain.host = "descriptor";
-  await plain.play("ok ship => return");
+test("no fault is repaired if the server cannot record that", async () => {
+  const run = new Turns("plain", order);
+  run.properties.clear();
+  await run.play(both, "fail charge =>", "ok reserve => ship");
+  assert.equal(run.status, undefined);
+  run.host = "descriptor";
+  await run.play("ok ship => return");
 });
 
 test("a run records nothing where the SDK is right", async () => {

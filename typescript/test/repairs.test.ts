@@ -19,8 +19,8 @@ async function* order(o: OrchestrationContext) {
   return "shipped";
 }
 
-test("the record of a repair does not park a guarded rewind", { timeout: 60_000 }, async (t) => {
-  const node = await DevNode.start({ edition: 2 });
+test("the record of a repair does not park a rewind", { timeout: 60_000 }, async (t) => {
+  const node = await DevNode.start();
   t.after(() => node.stop());
   let charges = 0;
   await node.startWorker((worker) => {

@@ -86,7 +86,7 @@ test("HTTP requests take the task hub and the token of the SDK's metadata", asyn
   assert.deepEqual(cluster.seen.map((r) => [r.url.searchParams.get("taskHub"), r.headers.get("authorization")]), [["münchen", "Bearer t"]]);
 });
 
-test("startOnce takes a route that an older node refuses", async () => {
+test("startOnce takes its own route, and no other after a refusal", async () => {
   const cluster = nodes(refusal(404, "no-route"));
   await assert.rejects(new Client(cluster).startAndRaise("o", "i", "e", 1, { startOnce: true }), { reason: "no-route" });
   assert.deepEqual(cluster.seen.map((r) => r.url.pathname), ["/runtime/webhooks/durabletask/startOnce/o/i/raiseEvent/e"]);

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, test } from "node:test";
-import type { Metadata } from "@grpc/grpc-js";
 import { Runner } from "../src/attempt.ts";
 import { Connection } from "../src/connection.ts";
 import { Activity, Worker } from "../src/index.ts";
@@ -58,30 +57,19 @@ test("a stopping worker runs the activity that was on its way", async () => {
   assert.equal(await outputOf(id), "packed");
 });
 
-for (const [name, warnings] of [["is too old to end the stream", 0], ["does not answer", 1]] as const) {
-  test(`a worker stops although its node ${name}`, async () => {
-    const { hostAddress, hold } = await proxy();
-    const warned: string[] = [];
-    const logger = { error: console.error, warn: (text: string) => void warned.push(text), info: () => undefined, debug: () => undefined };
-    const worker = new Worker({ ...node.connection, hostAddress, logger, shutdownTimeoutMs: 500 });
-    const run = worker.internalRunWorker.bind(worker);
-    worker.internalRunWorker = (client) => {
-      const open = client.stub.getWorkItems.bind(client.stub);
-      client.stub.getWorkItems = ((request: Parameters<typeof open>[0], metadata: Metadata) => {
-        if (warnings === 0) metadata.remove("reprise-stop-token");
-        return open(request, metadata);
-      }) as typeof open;
-      return run(client);
-    };
-    worker.addNamedOrchestrator(name, () => 1);
-    await worker.start();
-    assert.equal(await outputOf(await node.client.scheduleNewOrchestration(name)), 1);
-    const release = hold();
-    await worker.stop();
-    release();
-    assert.equal(warned.filter((text) => text.includes("about the stop")).length, warnings);
-  });
-}
+test("a worker stops although its node does not answer", async () => {
+  const { hostAddress, hold } = await proxy();
+  const warned: string[] = [];
+  const logger = { error: console.error, warn: (text: string) => void warned.push(text), info: () => undefined, debug: () => undefined };
+  const worker = new Worker({ ...node.connection, hostAddress, logger, shutdownTimeoutMs: 500 });
+  worker.addNamedOrchestrator("unanswered", () => 1);
+  await worker.start();
+  assert.equal(await outputOf(await node.client.scheduleNewOrchestration("unanswered")), 1);
+  const release = hold();
+  await worker.stop();
+  release();
+  assert.equal(warned.filter((text) => text.includes("about the stop")).length, 1);
+});
 
 test("a stopping worker keeps its activity beyond the grace", async () => {
   const Charge = new Activity<null, string>("charge", { atMostOnce: true });

@@ -12,8 +12,8 @@ export type Host = "sdk" | "plain" | "descriptor";
 export class Turns {
   host: Host;
   status: string | undefined;
-  /** Those of each work item. A server of 0.5 sends none. */
-  readonly properties = new Map([["reprise.edition", "2"], ["reprise.repaired", ""]]);
+  /** Those of each work item. */
+  readonly properties = new Map([["reprise.repaired", ""]]);
   /** The newest action of each name. */
   readonly actions = new Map<string, pb.OrchestratorAction>();
   readonly #code: TOrchestrator;

@@ -109,8 +109,7 @@ func TestRoomIsReservedForLargeResults(t *testing.T) {
 	}
 }
 
-// A node of release 0.3 pauses only after a verdict that it knows.
-func TestOlderNodesHearOfALimit(t *testing.T) {
+func TestAnswerHasTheExactVerdictsApart(t *testing.T) {
 	n := newCrowdedNode(t, 16, 1<<20)
 	n.fill("hang", 0)
 	n.fill("large", 2<<20)
@@ -119,23 +118,21 @@ func TestOlderNodesHearOfALimit(t *testing.T) {
 	if err == nil {
 		body, err = n.handleRun(t.Context(), "b", body)
 	}
-	var older struct{ Verdicts []verdict }
 	var answer runAnswer
-	if err := errors.Join(err, msgpack.Unmarshal(body, &older), msgpack.Unmarshal(body, &answer)); err != nil {
+	if err := errors.Join(err, msgpack.Unmarshal(body, &answer)); err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []verdict{verdictNoSlot, verdictNoMemory, verdictNoSlot} {
-		if c := answer.crowding(&tasks[i], answer.Verdicts[i]); older.Verdicts[i] != verdictLimited || c.Verdict != want || c.Reason == "" {
-			t.Errorf("attempt %d: older nodes hear %d, and others %+v", i, older.Verdicts[i], c)
+		if c := answer.crowding(&tasks[i], answer.Verdicts[i]); answer.Verdicts[i] != verdictLimited || c.Verdict != want || c.Reason == "" {
+			t.Errorf("attempt %d: the verdict is %d, and the exact one %+v", i, answer.Verdicts[i], c)
 		}
 	}
 }
 
-// Such a node takes attempts until it is full.
-func TestDispatcherKeepsTheReserveOfAnOlderNode(t *testing.T) {
+func TestDispatcherKeepsTheReserveBeforeTheNodeAnswers(t *testing.T) {
 	d, _ := New(Config{Self: "a", Ctx: t.Context(), Leaders: noLeaders{}})
-	d.SetTarget("old", Offer{Activities: []string{"hang", "quick"}, Capacity: 64})
-	d.targets["old"].sending = true // the attempts stay in the queue
+	d.SetTarget("b", Offer{Activities: []string{"hang", "quick"}, Capacity: 64})
+	d.targets["b"].sending = true // the attempts stay in the queue
 	taken := int32(0)
 	for d.Dispatch(leader.ActivityTask{Attempt: attemptOf(taken, 4), Name: "hang"}) {
 		taken++

@@ -29,8 +29,8 @@ func (n loopback) Request(_ context.Context, _ peer.NodeID, method peer.Method, 
 	n.handlers[method]("a", body, done)
 }
 
-// remoteLeader leads all partitions on another node. It answers when the test says so. Like a node of release 0.4,
-// it uses the library for msgpack.
+// remoteLeader leads all partitions on another node. It answers when the test says so.
+// It uses the library for msgpack.
 type remoteLeader struct {
 	Leaders
 	t        *testing.T

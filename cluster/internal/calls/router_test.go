@@ -57,7 +57,7 @@ func (f *fleet) restart() {
 				if own, ok := f.runs[r]; ok {
 					h.Orchestrators = own
 				}
-				if r != "0.4" {
+				if r != "untyped" {
 					types := map[string]string{"charge": cmp.Or(f.types[r], `{"Cents":1}`)}
 					h.Inputs = history.Inputs{Activities: types, Orchestrators: map[string]string{"order": types["charge"]}}
 				}
@@ -66,8 +66,8 @@ func (f *fleet) restart() {
 			return all
 		},
 		BoundAs: func(w history.Work) history.Work { w.Name = cmp.Or(f.function, w.Name); return w },
-		Enabled: func() bool { return true }, Canary: func(history.TaskHub) history.Canary { return f.canary },
-		Wake: func() { f.wakes.Add(1) }, Log: slog.New(slog.DiscardHandler), Ctx: f.t.Context(),
+		Canary:  func(history.TaskHub) history.Canary { return f.canary },
+		Wake:    func() { f.wakes.Add(1) }, Log: slog.New(slog.DiscardHandler), Ctx: f.t.Context(),
 		InSDK: func(history.Work) bool { return f.inSDK },
 		Self:  "node", Load: func() ([]byte, error) { return f.file, nil },
 	})
@@ -331,12 +331,12 @@ func TestNoCallWaitsForTheOldCodeOfANode(t *testing.T) {
 func TestAPoolThatTellsNoTypesIsTheLastResort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
-		f.types, f.runs, f.input = map[string]string{"v2": discounted}, map[string][]string{"0.4": nil}, discounted
-		f.become("0.4", "v2")
+		f.types, f.runs, f.input = map[string]string{"v2": discounted}, map[string][]string{"untyped": nil}, discounted
+		f.become("untyped", "v2")
 		time.Sleep(lostGrace)
 		f.want("v2", "v2", "v2")
 		f.want("unknown", "v2", "v2")
-		f.become("0.4")
+		f.become("untyped")
 		time.Sleep(awaited - time.Second)
 		f.want("v2", "")
 
@@ -427,38 +427,6 @@ func TestCallsFollowAnActivityToAnotherService(t *testing.T) {
 		f.want("front", "payments", "payments")
 		f.become("payments")
 		f.want("front", "payments", "payments")
-	})
-}
-
-func TestAPoolThatTellsNoTypesServesCallersThatTellNone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t)
-		f.runs, f.input, f.full = map[string][]string{"0.4": nil, "v2": nil}, `{"Cents":1}`, "v2"
-		f.become("0.4", "v2")
-		f.want("", "0.4", "0.4") // "order" is written with another SDK
-
-		f.wantTroubles()
-	})
-}
-
-func TestAPoolThatTellsNoTypesTakesTheOverflow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t)
-		others := f.router.cfg.Hosts
-		f.router.cfg.Hosts = func() []Host {
-			told := history.Inputs{Orchestrators: map[string]string{"order": "null"}}
-			return append(others(), Host{Hub: "shop", Code: "front", Orchestrators: []string{"order"}, Inputs: told})
-		}
-		f.types, f.runs, f.input = map[string]string{"v2": discounted}, map[string][]string{"0.4": nil, "v1": nil, "v2": nil}, discounted
-		f.become("0.4", "v2")
-		time.Sleep(lostGrace)
-		f.want("front", "v2", "v2")
-		f.full = "v2"
-		f.want("front", "0.4", "0.4")
-		f.wantTroubles(`1 activity "charge" may have run without a part of its input`)
-
-		f.become("0.4", "v1", "v2") // release 1 shows that the field is new
-		f.want("front", "", "")
 	})
 }
 

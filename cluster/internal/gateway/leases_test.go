@@ -27,6 +27,7 @@ func leaseGateway(t *testing.T) *Gateway {
 		Self: "n1", Log: slog.New(slog.DiscardHandler), Changed: func() {}, Ctx: t.Context(),
 		Adopt:  func(*history.Worker, []leader.ActivityTask, Leaser) bool { return true },
 		Closed: func() bool { return false }, Refuses: func(history.TaskHub) error { return nil },
+		Nodes: func() int { return 1 }, Address: func() string { return "" },
 	})
 }
 
@@ -34,16 +35,20 @@ func connectLeaseWorker(t *testing.T, g *Gateway, hub history.TaskHub, name stri
 	here, there := tether.Pipe(t.Context())
 	w := &leaseWorker{t: t, conn: tether.New(t.Context(), here), ended: make(chan error, 1)}
 	notes := map[tether.Method]func([]byte) error{workerwire.NoteWelcome: func([]byte) error { return nil }}
-	for _, method := range []tether.Method{workerwire.NoteRun, workerwire.NoteCancel, workerwire.NoteForget, workerwire.NoteWritten} {
+	for _, method := range []tether.Method{workerwire.NoteRun, workerwire.NoteCancel, workerwire.NoteForget, workerwire.NoteWritten, workerwire.NoteMayWrite} {
 		notes[method] = func([]byte) error { w.heard = append(w.heard, method); return nil }
 	}
 	go func() { w.ended <- g.Connect(t.Context(), hub, "", there) }()
 	flush := func(context.Context, []byte) ([]byte, error) { return nil, nil }
 	go w.conn.Run(tether.Handlers{Notes: notes, Calls: map[tether.Method]func(context.Context, []byte) ([]byte, error){workerwire.CallFlush: flush}})
-	o := workerwire.Offer{Name: name, About: history.GoWorker{Process: name, Code: "1"}, AttemptBytes: 1 << 20, Movable: true}
-	o.Names[history.ActivityWork], o.Limits[history.ActivityWork] = []string{"a", "b"}, 8
-	w.say(workerwire.NoteOffer, o)
+	w.say(workerwire.NoteOffer, offerOf(name, "0.6"))
 	return w
+}
+
+func offerOf(name, release string) workerwire.Offer {
+	o := workerwire.Offer{Name: name, About: history.GoWorker{Process: name, Code: "1", Release: release}, AttemptBytes: 1 << 20}
+	o.Names[history.ActivityWork], o.Limits[history.ActivityWork] = []string{"a", "b"}, 8
+	return o
 }
 
 func (w *leaseWorker) say(method tether.Method, note any) {

@@ -26,7 +26,6 @@ func TestWorkerStaysIfAMoveWouldDisturbIt(t *testing.T) {
 	}{
 		"it can claim its attempts": {hold(workerwire.MaxClaims), true},
 		"it cannot claim them all":  {hold(workerwire.MaxClaims + 1), false},
-		"it is of release 0.4":      {func(_ *Gateway, l *link) { l.movable = false }, false},
 		"a turn runs":               {func(_ *Gateway, l *link) { l.calls++ }, false},
 		"it has used a rate":        {func(_ *Gateway, l *link) { l.room.spent["b"] = time.Now().Add(time.Minute) }, false},
 	} {

@@ -16,7 +16,6 @@ import (
 func TestNewerOfferJustBeforeTheGraceEndsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := leaseGateway(t)
-		g.cfg.TakesSides, g.cfg.Address = func() bool { return true }, func() string { return "" }
 		g.cfg.StillConnected = func(context.Context, *history.Worker) bool { return true }
 		w := connectLeaseWorker(t, g, "h", "w")
 		o := workerwire.Offer{Name: "w", About: history.GoWorker{Process: "w", Code: "1", Revision: 2, Sides: []history.SideConnection{{ID: "s", Node: "n2"}}}}
@@ -41,7 +40,6 @@ func TestNewerOfferJustBeforeTheGraceEndsIt(t *testing.T) {
 func TestUnreadInputMayTakeADetour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := leaseGateway(t)
-		g.cfg.TakesSides, g.cfg.Address = func() bool { return true }, func() string { return "" }
 		connectLeaseWorker(t, g, "h", "plain")
 		o := workerwire.Offer{Name: "sided", About: history.GoWorker{Process: "sided", Code: "1", Revision: 2, Sides: []history.SideConnection{{ID: "s", Node: "n2", Slots: 4}}}}
 		o.Names[history.ActivityWork], o.Limits[history.ActivityWork] = []string{"a", "b"}, 8

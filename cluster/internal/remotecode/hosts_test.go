@@ -133,7 +133,6 @@ type instance struct {
 	reads int // of the history
 
 	version string
-	guarded bool
 }
 
 func (w *world) start(id string) *instance {
@@ -154,7 +153,7 @@ func (in *instance) run(bodies ...history.Body) (row []history.Event, status str
 		row = append(row, history.Event{ID: history.NoID, Time: time.Unix(1000, 0), Body: b})
 	}
 	episode, err := in.Episode(in.t.Context(), leader.EpisodeRequest{
-		Key: in.key, Name: "joins", Version: in.version, Episodes: int64(len(in.rows)), Arrived: row, Guarded: in.guarded,
+		Key: in.key, Name: "joins", Version: in.version, Episodes: int64(len(in.rows)), Arrived: row,
 		Pages: func(_ context.Context, fn func([]history.Event) error) error {
 			in.reads++
 			for _, row := range in.rows {

@@ -10,73 +10,38 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func TestOldWorkerGetsNoHistoryWithAGrace(t *testing.T) {
+// joinWith adds a worker that was built with a release of Reprise. It keeps no executions.
+func (w *world) joinWith(release string) {
+	w.join("old", "1", bindJoins(), -1)
+	w.list("default")[0].Go.Release = release
+	w.HostsChanged()
+}
+
+func TestOldWorkerGetsNoHistoryWithAPatchOfLevel8(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.join("old", "1", bindJoins(), -1)
-		w.list("default")[0].Go.Release = "0.4"
-		in := w.start("i")
+		w.joinWith("0.6")
+		in, other := w.start("i"), w.start("other")
 		in.spells("a", "a")
-		in.rows[0] = append(in.rows[0], history.Event{Body: &history.TimerCreated{Step: &history.AwaitedStep{Name: "charge"}}})
-		if _, _, err := in.run(letters("b")...); !errors.Is(err, leader.ErrNoLocal) {
+		in.rows[0] = append(in.rows[0], history.Event{ID: 1, Body: &history.PatchApplied{Patch: patches.SelectReportsCancellation}})
+		if _, _, err := in.run(letters("b")...); !errors.Is(err, leader.ErrNoLocal) || reason.Of(err).Code != reason.OldWorker {
 			t.Errorf("got %v, want an error that parks the instance", err)
 		}
+		other.spells("a", "a")
+
 		w.join("new", "2", bindJoins(), -1)
-		if _, _, err := in.run(letters("b")...); !unfit(err) { // its code starts no timer
+		if _, _, err := in.run(letters("b")...); !unfit(err) { // its code records no such patch
 			t.Errorf("got %v, want the answer of the newer worker", err)
 		}
 	})
 }
 
-func TestOldWorkerGetsNoEventWithTags(t *testing.T) {
+// During an upgrade, such a worker may be connected to a node of release 0.6.
+func TestWorkerThatNoNewNodeTakesGetsNoStep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.join("old", "1", bindJoins(), -1)
-		w.list("default")[0].Go.Release = "0.4"
-		in := w.start("i")
-		in.spells("a", "a")
-		tagged := letters("b")
-		tagged[0].(*history.EventRaised).Tags = map[string]string{"tenant": "acme"}
-		if _, _, err := in.run(tagged...); !errors.Is(err, leader.ErrNoLocal) {
-			t.Errorf("got %v, want an error that parks the instance", err)
+		w.joinWith("0.5")
+		in := &instance{world: w, key: leader.ExecutionKey{Epoch: 1, Hub: "default", Instance: "i", Execution: "e"}}
+		if _, _, err := in.run(&history.ExecutionStarted{Name: "joins", ExecutionID: "e"}); !errors.Is(err, leader.ErrUnbound) || w.steps > 0 {
+			t.Errorf("got %v after %d steps, want an instance that waits for code", err, w.steps)
 		}
-		w.join("new", "2", bindJoins(), -1)
-		if _, _, err := in.run(tagged...); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-func TestOldWorkersGetNoFormOfLevel7(t *testing.T) {
-	for _, release := range []string{"0.4", "0.5"} {
-		for _, form := range []history.Body{history.EditionRecord(2), &history.TaskCancelRequested{}, &history.PatchApplied{Patch: patches.UndoRefusesSteps}} {
-			inWorld(t, func(t *testing.T, w *world) {
-				w.join("old", "1", bindJoins(), -1)
-				w.list("default")[0].Go.Release = release
-				in := w.start("i")
-				in.spells("a", "a")
-				in.rows[0] = append(in.rows[0], history.Event{Body: form})
-				if _, _, err := in.run(letters("b")...); !errors.Is(err, errOldWorker) {
-					t.Errorf("release %s and %+v: %v, want %v", release, form, err, errOldWorker)
-				}
-			})
-		}
-	}
-	known := []history.Event{{Body: &history.TimerCreated{Step: &history.AwaitedStep{}}}, {Body: &history.PatchApplied{Patch: patches.UndoesByAttempts}}}
-	if cannotRead(&history.Worker{Go: &history.GoWorker{Release: "0.5"}}, known) {
-		t.Error("release 0.5 does not get its own forms")
-	}
-}
-
-func TestOldWorkerGetsNoGuardedEpisode(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.join("old", "1", bindJoins(), -1)
-		w.list("default")[0].Go.Release = "0.5"
-		in := w.start("i")
-		in.spells("a", "a")
-		in.guarded = true
-		if _, _, err := in.run(letters("b")...); !errors.Is(err, leader.ErrNoLocal) || reason.Of(err).Code != reason.OldWorker {
-			t.Errorf("got %v, want an error that parks the instance", err)
-		}
-		w.join("new", "2", bindJoins(), -1)
-		in.spells("b", "ab")
 	})
 }

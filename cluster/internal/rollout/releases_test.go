@@ -27,7 +27,7 @@ func TestShapesOrderReleases(t *testing.T) {
 		for i, shape := range c.shapes {
 			r.add(hashOf("", "card"), sighting{ID: uint64(10 + i), Shape: uint64(shape), First: day.AddDate(0, 0, 3*i), Last: day.AddDate(0, 0, 3*i+3)})
 		}
-		if older, _ := r.Older(history.Work{Hub: "shop", Name: "card"}, c.writer, day); !slices.Equal(older, c.older) {
+		if older := r.Older(history.Work{Hub: "shop", Name: "card"}, c.writer, day); !slices.Equal(older, c.older) {
 			t.Errorf("%s: older are %v, want %v", name, older, c.older)
 		}
 	}

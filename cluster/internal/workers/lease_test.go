@@ -245,17 +245,23 @@ func TestWorkerThatTimedOutGetsActivitiesLast(t *testing.T) {
 }
 
 func TestActivityWaitsForItsGrace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t)
-		items, disconnect := n.connect()
-		results, _ := n.attempt("a", 0)
-		<-items
-		n.connect()
-		disconnect()
-		if r := <-results; !r.Lost || r.Ran != n.pool.cfg.ActivityGrace {
-			t.Errorf("the attempt ended with %+v, want it lost after %v", r, n.pool.cfg.ActivityGrace)
-		}
-	})
+	for _, c := range []struct {
+		dev           bool
+		setting, want time.Duration
+	}{{false, time.Second, 30 * time.Second}, {false, time.Minute, time.Minute}, {true, time.Second, time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newTestNode(t)
+			n.pool.cfg.Dev, n.pool.cfg.ActivityGrace = c.dev, c.setting
+			items, disconnect := n.connect()
+			results, _ := n.attempt("a", 0)
+			<-items
+			n.connect()
+			disconnect()
+			if r := <-results; !r.Lost || r.Ran != c.want {
+				t.Errorf("%+v: the attempt ended with %+v, want it lost", c, r)
+			}
+		})
+	}
 }
 
 // An SDK could not decode the item, and would lose its stream.

@@ -157,7 +157,6 @@ func expire(t *testing.T, idp *oidctest.Issuer, file, then string) {
 func TestRosterKeepsAWorkerThatFinishesOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
-		n.pool.cfg.TellsSilence = func() bool { return true }
 		items, die := n.connect()
 		p, l := n.pool, n.pool.links[testCaller.Hub][0]
 		work := history.Work{Hub: testCaller.Hub, Kind: history.EntityWork, Name: "counter"}

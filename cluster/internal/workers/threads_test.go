@@ -185,17 +185,14 @@ func TestTimeoutsHardlySlowDownUnevenActivities(t *testing.T) {
 // The outcome of the attempt is held back while its lease lasts, so that a refund cannot overtake it.
 func TestStoppingWorkerHasItsGraceForAnAttemptThatHasTimedOut(t *testing.T) {
 	for _, c := range []struct {
-		history.HubSettings
 		beats int
 		want  time.Duration
 	}{
-		{history.HubSettings{}, 0, 6 * time.Second},
-		{history.HubSettings{Edition: 2}, 0, lastWorkerGrace},
-		{history.HubSettings{Edition: 2}, 40, 40*time.Second + beatGrace},
+		{0, lastWorkerGrace},
+		{40, 40*time.Second + beatGrace},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newTestNode(t)
-			n.pool.cfg.Hub = func(history.TaskHub) history.HubSettings { return c.HubSettings }
 			items, disconnect := n.connect()
 			began, lasted := time.Now(), make(chan time.Duration, 1)
 			task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Timeout: 6 * time.Second}
@@ -212,7 +209,7 @@ func TestStoppingWorkerHasItsGraceForAnAttemptThatHasTimedOut(t *testing.T) {
 				n.pool.renewAnywhere(history.AttemptToken{Hub: testCaller.Hub})
 			}
 			if got := (<-lasted).Round(time.Second); got != c.want {
-				t.Errorf("edition %d, %d heartbeats: the lease lasted %v, want %v", c.Edition, c.beats, got, c.want)
+				t.Errorf("%d heartbeats: the lease lasted %v, want %v", c.beats, got, c.want)
 			}
 		})
 	}

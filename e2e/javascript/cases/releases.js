@@ -26,8 +26,7 @@ async function park(hub, ids) {
 }
 
 export const cases = {
-  async "a bad release parks until the rollback, if the task hub wants that"(hub) {
-    await control(`park/${hub.name}/-`);
+  async "a bad release parks until the rollback"(hub) {
     let stop = await hub.worker(release("same"));
     const [given, ...old] = await open(hub, "old", 12);
     await stop();
@@ -47,14 +46,15 @@ export const cases = {
     for (const id of young) assert.equal(await hub.result(id), 2);
   },
 
-  async "a bad release fails by default, and why names the rewind"(hub) {
+  async "a run that an operator has let fail can be rewound after the rollback"(hub) {
     let stop = await hub.worker(release("same"));
     const [id] = await open(hub, "old", 1);
     await stop();
     stop = await hub.worker(release("double"));
-    await hub.raise(id, "go");
+    await park(hub, [id]);
+    await control(`let-fail/${hub.name}/${id}`);
     await hub.ended(id, "FAILED");
-    assert.match(await why(hub, id), /reprise rewind old0.*--park-nondeterministic/s);
+    assert.match(await why(hub, id), /reprise rewind old0/);
     await stop();
     await hub.worker(release("same"));
     await hub.client.rewindInstance(id, "rollback");

@@ -1,4 +1,4 @@
-// Guarded rewinds, judged by the effects that services have seen.
+// Rewinds, judged by the effects that services have seen.
 import assert from "node:assert/strict";
 import { whenAll } from "@microsoft/durabletask-js";
 import { Hub, anyNode, control, nodes, range, until } from "../hub.js";
@@ -159,7 +159,7 @@ const stories = {
 
 export const killingCases = {
   // The stories share their kills, which take most of the time.
-  async "guarded rewinds repeat no effect"() {
+  async "rewinds repeat no effect"() {
     const all = Object.values(stories).map((tell) => {
       const order = new Order();
       return { order, story: tell(order) };

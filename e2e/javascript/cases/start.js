@@ -37,13 +37,13 @@ export const cases = {
     assert.match((await hub.call("startInstance", { name: "waits" })).instanceid, /^[0-9a-f]{32}$/);
   },
 
-  async "the ID of a live instance is refused, and that of an ended one is used again"(hub) {
+  async "the ID of a live instance is refused, and so is that of an ended one"(hub) {
     await hub.worker();
     const instanceId = await hub.running("waits");
     await assert.rejects(hub.start("echoes", 1, { instanceId }), { code: Code.ALREADY_EXISTS, details: /orchestration instance already exists/ });
     await hub.raise(instanceId, "go");
     await hub.ended(instanceId);
-    assert.equal(await hub.run("echoes", 2, { instanceId }), 2);
+    await assert.rejects(hub.start("echoes", 2, { instanceId }), { code: Code.ALREADY_EXISTS });
   },
 
   async "a reuse policy says which instances are replaced"(hub) {
