@@ -39,7 +39,7 @@ func (c code) ballot(o *reprise.Orchestration, name string) error {
 		}
 		wait := reprise.First
 		if program.has(Racing) {
-			wait, deadline = race, o.Timer(taken[name].From.Add(ballotTime).Sub(o.Now()))
+			wait, deadline = reprise.Race, o.Timer(taken[name].From.Add(ballotTime).Sub(o.Now()))
 		}
 		grant, revoke, claimed := votes[Grant].Receive(o), votes[Revoke].Receive(o), claim.Receive(o)
 		first, err := wait(o, deadline, grant, revoke, claimed)

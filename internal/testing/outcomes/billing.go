@@ -79,9 +79,6 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 	if o.program.has(Queued) {
 		spec.Overlap = schedule.Queue
 	}
-	if o.program.has(Accrues, Fork) {
-		keepLastResult(&spec)
-	}
 	if err := o.client.Schedules().Create(ctx, spec); err != nil {
 		return err
 	}
@@ -165,7 +162,7 @@ func (o *order) repairFailed(ctx context.Context, e *evidence) {
 		case o.program.has(Accrues):
 			err = o.client.Rewind(ctx, id, "repaired")
 		default:
-			err = rewindWithRepeats(ctx, o.client, id, how) // a later time may have completed
+			err = o.client.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: undone.AllowRepeats()}) // a later time may have completed
 		}
 		if o.tolerate(fmt.Sprint(how, " ", id), err); err == nil {
 			o.meet(how)

@@ -46,7 +46,7 @@ func sagaStep[In, Out any](o *reprise.Orchestration, f frame, s Step, do reprise
 	out, err := await(o, f, s, future)
 	if err != nil && s.has(TakenBack) {
 		saw.TakenBack = true
-		saw.ToCheck = undoStep(&f.saga.Saga, o, future) != nil
+		saw.ToCheck = f.saga.Undo(o, future) != nil
 	}
 	return out, err
 }
@@ -61,7 +61,7 @@ func (f frame) selectFirst(o *reprise.Orchestration, s Step) ([]receipt, error) 
 	for _, r := range *f.racers {
 		cases = append(cases, r.future)
 	}
-	first, err := race(o, cases...)
+	first, err := reprise.Race(o, cases...)
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ var (
 	linger = reprise.NewActivity[none, none]("linger", reprise.Local())
 	save   = reprise.NewActivity[none, none]("save")
 	latest = reprise.NewQuery[none, time.Time]("latest") // when the execution began, or took a message
+	said   = reprise.NewEvent[string]("said").RequireData().SkipInvalid()
 	asked  = reprise.NewUpdate[string, receipt]("asked")
 )
 
@@ -28,7 +29,7 @@ var (
 func (p Program) reopens() bool { return p.Scene == Chat && !p.has(Down, Cancel, Terminate) }
 
 // saves reports whether a chat relies on messages that move on to its next run.
-func (p Program) saves(with features) bool { return p.has(Saves) && slices.Contains(with, Edition2) }
+func (p Program) saves(with features) bool { return p.has(Saves) && !slices.Contains(with, OldRules) }
 
 // chat gives each message to a service, and ends when it is idle and none is left. Its report has those that it took.
 func (c code) chat(o *reprise.Orchestration, name string) error {
@@ -76,7 +77,7 @@ func (c code) chat(o *reprise.Orchestration, name string) error {
 // takeOrSave takes the oldest message. If none comes, it saves, and sees none that arrives meanwhile.
 func (c code) takeOrSave(o *reprise.Orchestration, name, last string, take func(string) error, answer func(string) (receipt, error)) error {
 	event, update := said.Receive(o), asked.Receive(o)
-	first, err := race(o, event, update, o.Timer(lag/2))
+	first, err := reprise.Race(o, event, update, o.Timer(lag/2))
 	switch {
 	case err != nil:
 		return err
@@ -131,7 +132,7 @@ func (c code) lastLook(o *reprise.Orchestration, name, last string) (string, boo
 		}
 	}
 	if !program.has(Polls) {
-		return tryReceive(o)
+		return said.TryReceive(o)
 	}
 	next := said.Receive(o)
 	if !next.Done() {
@@ -188,7 +189,7 @@ func (o *order) playChat(ctx context.Context, e *evidence) error {
 func (o *order) repeat(ctx context.Context, s sending) {
 	if again := []sending{s}; s.has(Repeated) && s.err == nil {
 		if s.purged && s.Do == RunAndUpdate {
-			s.reply, s.err = "", errReplyGone
+			s.reply, s.err = "", client.ErrReplyGone
 		}
 		if err := o.sendBatch(ctx, again); err != nil || !errors.Is(again[0].err, s.err) || again[0].reply != s.reply {
 			o.complain(repeatIsAnswered, "%s got %q, and then %q, %v", s.Path, s.reply, again[0].reply, cmp.Or(err, again[0].err))
@@ -240,7 +241,7 @@ func (j judge) chat() {
 		case s.Do == RunAndUpdate && s.answered() && end.Status == history.Terminated && j.life() > 0:
 			// Its reply shows that it was received. The rewound code was ended before it got there again.
 		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no open run
-			if s.purged || noReceiver.excuses(!slices.Contains(j.met, Edition2)) {
+			if s.purged || noReceiver.excuses(slices.Contains(j.met, OldRules)) {
 				unsure = append(unsure, s.Path)
 			} else {
 				missing = append(missing, s.Path)

@@ -36,7 +36,7 @@ func TestTheExcusesOfASavingChatAreNarrow(t *testing.T) {
 		end.Status = history.Completed
 		e := &evidence{
 			program: Program{Scene: Chat, With: features{Saves}, Steps: []Step{step(RunAndRaise, Purged)}},
-			met:     features{Edition2}, repairs: features{Rewind}, sent: []sending{c.sent}, runs: map[reprise.InstanceID]run{"": end},
+			repairs: features{Rewind}, sent: []sending{c.sent}, runs: map[reprise.InstanceID]run{"": end},
 		}
 		e.troubles = []trouble{crash}
 		for _, life := range c.heardIn {

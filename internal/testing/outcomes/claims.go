@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// claims applies the rules of guarded rewinds. Most read only the ledger, so they also judge a run that stays parked.
+// claims applies the rules of rewinds. Most read only the ledger, so they also judge a run that stays parked.
 func (j judge) claims() {
 	for _, f := range j.effects {
 		if f.life == j.life() {
@@ -153,14 +153,9 @@ func (j judge) keptFailure(s Step) bool {
 	})
 }
 
-// unconfirmedFork checks that a fork repeats no effect, unless the operator has allowed that.
+// unconfirmedFork checks that no fork begins before the operator has allowed repeats.
 func (j judge) unconfirmedFork() {
-	if j.life() == 0 || !overlap(j.repairs[j.life()-1:], features{Fork, ForkRedo}) || j.repeatsAllowed(j.life()-1, j.life()) {
-		return
-	}
-	for _, f := range j.effects {
-		if f.life == j.life() && slices.ContainsFunc(j.effects, func(old effect) bool { return old.Path == f.Path && old.life < f.life && !old.void }) {
-			j.complain(callActsOnce, "%s repeats an effect in a fork that nobody has confirmed", f.receipt)
-		}
+	if j.life() > 0 && overlap(j.repairs[j.life()-1:], features{Fork, ForkRedo}) && !j.repeatsAllowed(j.life()-1, j.life()) {
+		j.complain(callActsOnce, "%s is a fork that nobody has confirmed, and may repeat effects", j.root)
 	}
 }

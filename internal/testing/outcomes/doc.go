@@ -7,18 +7,18 @@
 //	features.go     all that a seed can choose, in one table
 //	generate.go     from a seed to a case
 //	interpret.go    the orchestrator, which uses only the public API; also activities.go, document.go and account.go
-//	careless.go     the steps that rely on the four rules of edition 2
-//	handled.go      the steps that only a guarded rewind can repair
+//	careless.go     the steps that rely on the four rules
+//	handled.go      the steps that handle failures by hand, so that a rewind needs its guard
 //	ledger.go       the outside world; also database.go
 //	world.go        nodes and Go workers; also gossip.go
 //	order.go        what callers and operators do with one program
-//	operator.go     guarded rewinds, and decisions for parked runs
+//	operator.go     rewinds, and decisions for parked runs
 //	fates.go        faults, aimed at moments of a step
 //	judge.go        the rules, which read only evidence.go; also timing.go, fourrules.go and claims.go
 //	excuses.go      what the judge forgives, with quotes from the guarantees
 //	scenes.go       programs about what callers send; each has a file with its code and rules, such as chat.go
+//	oldrules.go     runs that have the old rules, as stored ones do, and the upgrade that ends them
 //	shrink.go       from a failure to a small case
-//	newest.go       the uses of API that release 0.4 lacks, apart from guarded rewinds
 //
 // A seed fixes the case, but not the order of goroutines. So a failure may need several runs.
 package outcomes

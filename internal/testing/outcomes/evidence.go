@@ -85,7 +85,7 @@ func (s *sight) end(err error) {
 	add(canceled, errors.Is(err, reprise.ErrCanceled))
 	add(terminated, errors.Is(err, reprise.ErrTerminated))
 	add(unknownOutcome, errors.Is(err, reprise.ErrOutcomeUnknown))
-	add(neverBegan, saysNeverBegan(err))
+	add(neverBegan, errors.Is(err, reprise.ErrNotBegun))
 	add(panicked, errors.As(err, new(*reprise.PanicError)))
 	add(badPayload, errors.As(err, new(*reprise.PayloadError)))
 }
@@ -107,6 +107,7 @@ type evidence struct {
 	repairs      []Feature
 	withRepeats  []int // the lives that began with a rewind or a fork which allowed repeats
 	parks        []park
+	oldJobs      []string
 	met          []Feature
 	troubles     []trouble
 
@@ -151,8 +152,7 @@ func (e *evidence) unreported(r run, path string) bool {
 
 // repeatsAllowed reports whether the operator has allowed repeats between two lives.
 func (e *evidence) repeatsAllowed(from, to int) bool {
-	return operatorRepeat.excuses(slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to })) ||
-		unprotected.excuses(from < to && slices.Contains(e.met, Edition0) && !guarded(e.met))
+	return operatorRepeat.excuses(slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to }))
 }
 
 // gather brings the evidence up to date, and reports whether it could.
@@ -160,7 +160,7 @@ func (o *order) gather(e *evidence) bool {
 	o.mu.Lock()
 	purged := maps.Clone(o.purged)
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
-	e.canceled, e.parks = o.canceled, o.parks
+	e.canceled, e.parks, e.oldJobs = o.canceled, o.parks, o.oldJobs
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
@@ -209,10 +209,7 @@ func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
 	if slices.Contains(o.program.features(), Streamed) {
 		err = errors.Join(err, readFinal(o, id, receipts, &r.streamed))
 	}
-	if inEdition2(o.with) {
-		err = errors.Join(err, readFinal(o, id, passed, &r.passed))
-	}
-	return r, err
+	return r, errors.Join(err, readFinal(o, id, passed, &r.passed))
 }
 
 func readFinal[T any](o *order, id reprise.InstanceID, s reprise.Stream[T], into *[]T) (err error) {
@@ -244,11 +241,15 @@ func (o *order) readHistory(e *evidence) error {
 		return nil
 	}
 	for event, err := range o.client.History(o.ctx, e.root, "") {
-		removed, problem := removedBy(event)
+		note, problem := event.Note()
 		if err := errors.Join(err, problem); err != nil {
 			return err
 		}
-		for _, shown := range append(removed, event) {
+		events := []history.Event{event}
+		for _, step := range note.Removed { // by a rewind
+			events = append(events, step.Event)
+		}
+		for _, shown := range events {
 			var name string
 			switch body := shown.Body.(type) {
 			case *history.TaskScheduled:

@@ -238,7 +238,7 @@ func (o *order) askForKey() error {
 		o.keys.until = time.Now().Add(longLimit)
 	}
 	if time.Now().Before(o.keys.until) {
-		return transient(errNoKey)
+		return reprise.Transient(errNoKey)
 	}
 	return nil
 }

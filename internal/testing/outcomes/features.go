@@ -161,7 +161,7 @@ const (
 const (
 	Lingers        Feature = "Lingers" // the last turn is slow before it looks for events
 	Tidies         Feature = "Tidies"  // it is slow after it has found none
-	Saves          Feature = "Saves"   // in edition 2, the chat ends with a remote step, and does not look for messages
+	Saves          Feature = "Saves"   // the chat ends with a remote step, and does not look for messages; not with OldRules
 	Polls          Feature = "Polls"   // the code asks a future whether it is done, instead of TryReceive
 	CancelOldest   Feature = "CancelOldest"
 	CancelAside    Feature = "CancelAside" // CancelOldest, also for runs that are Aside
@@ -214,25 +214,25 @@ const (
 	Canary   Feature = "Canary"   // with Workers, and unless a step is Buggy: release 2 gets half of the runs
 )
 
-// Settings for guarded rewinds. Those of edition 2 are guarded without them.
+// Settings for rewinds.
 const (
-	Guarded   Feature = "Guarded"   // in any edition; most programs fail, and are rewound
+	Guarded   Feature = "Guarded"   // most programs handle failures by hand, fail, and rely on the guard of their rewinds
 	OwnNames  Feature = "OwnNames"  // the activities of a program differ in their names, so a decision is for one step
 	ReadsCode Feature = "ReadsCode" // the operator ignores apologies, and lets steps run that nothing has replaced
 	Foresees  Feature = "Foresees"  // the operator gives decisions with the rewind
 	RollsBack Feature = "RollsBack" // the operator takes back a fix that has changed an input
+	Overrules Feature = "Overrules" // the operator allows a rewind to repeat steps with AtMostOnce, or to take a cancellation back
 )
 
-// Settings that say which rules apply. A case without them has edition 1.
+// Settings that say which rules apply. A case without them has careful programs under today's rules.
 const (
-	Edition0 Feature = "Edition0"
-	Edition1 Feature = "Edition1"
-	Edition2 Feature = "Edition2"
+	OldRules Feature = "OldRules" // runs begin under the old rules, which stored runs may have
+	Upgrade  Feature = "Upgrade"  // with OldRules: a deployment gives today's rules to the runs that begin after it
 	Careless Feature = "Careless" // the programs rely on the four rules
 )
 
 // styles are taken in turns by consecutive seeds.
-var styles = []features{{Edition2}, {Edition2, Careless}, {Edition1}, {Edition2, Careless}, {Edition0}, {Edition2, Careless}, {Edition1}, {Edition2, Careless}}
+var styles = []features{nil, {Careless}, {OldRules}, {Careless}, {OldRules, Upgrade}, {Careless}, nil, {Careless}}
 
 // role says where a feature stands in a case.
 type role int
@@ -258,7 +258,6 @@ var (
 	retriable  = features{Charge, Debit, Mail, Check, Child}
 	operations = features{Book, Award}
 	futures    = features{Charge, Debit, Mail, Check, Book, Award, Child, Sleep, Event}
-	editions   = features{Edition0, Edition1, Edition2}
 	// attemptLimits give an attempt up, whatever its function returns later.
 	attemptLimits = features{Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat}
 	// leaving go on while work of theirs still runs.
@@ -267,8 +266,6 @@ var (
 	mended = features{Rewind, RewindRedo, RewindFrom, Fallback, Parallel}
 	// frequent are options of many steps there, the first ones of most.
 	frequent = features{NoUndo, Caught, Down, Slow, Stubborn, Within, AnswerLost, RetryWith, Chained}
-	// protected go wrong without the protections of edition 1.
-	protected = features{Buggy, Award, Twice, Dated}
 )
 
 // catalog has all features. Simple ones come first, because a case shrinks towards them.
@@ -327,7 +324,7 @@ var catalog = []struct {
 
 	{role: asSetting, percent: 40, all: features{Canary}},
 
-	{role: asStyle, all: features{Edition0, Edition1, Edition2, Careless}},
+	{role: asStyle, all: features{OldRules, Upgrade, Careless}},
 	{role: asFate, percent: 15, all: features{Stall, CutOff}},
 	{role: asOption, percent: 10, all: features{Lengthy}, on: services, without: features{Local, Stubborn}},
 	{role: asScene, percent: 30, all: features{Transfers, Rush}},
@@ -356,6 +353,8 @@ var catalog = []struct {
 
 	{role: asScene, percent: 35, all: features{Billing}},
 	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp, Saves, Accrues}},
+
+	{role: asSetting, percent: 30, all: features{Overrules}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.

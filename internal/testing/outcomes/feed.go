@@ -125,8 +125,6 @@ func (j judge) feed() {
 	}
 }
 
-func inEdition2(with []Feature) bool { return overlap(with, features{Edition2, Careless}) }
-
 // announce publishes the result of a step twice: with its receipt, and with an item that is equal for a step that is redone.
 func announce(o *reprise.Orchestration, path string, r receipt) error {
 	return cmp.Or(passed.Publish(o, path+" "+string(r)), passed.Publish(o, path))

@@ -63,7 +63,7 @@ func TestFound(t *testing.T) {
 		for i := range programs {
 			programs[i].Number = i
 		}
-		t.Run(name, func(t *testing.T) { check(t, Case{Programs: programs}) })
+		t.Run(name, func(t *testing.T) { checkUnderBothRules(t, Case{Programs: programs}) })
 	}
 }
 
@@ -71,11 +71,11 @@ func TestFound(t *testing.T) {
 func TestStopWaitsForCanceledFunctions(t *testing.T) {
 	first := Step{Do: Start, With: features{Stubborn}, Fates: []Fate{{Do: Stop, At: Began}}}
 	for _, with := range []features{nil, {Workers}} {
-		check(t, Case{With: with, Programs: []Program{{Scene: Line, With: features{CancelOldest}, Steps: []Step{first, step(Start)}}}})
+		checkUnderBothRules(t, Case{With: with, Programs: []Program{{Scene: Line, With: features{CancelOldest}, Steps: []Step{first, step(Start)}}}})
 	}
 }
 
-// The rewind of a payment with the time is refused at first. The rules can judge it only if the operator goes on.
+// The payment has the time in its input, and the rewind gives the code a later one.
 func TestOperatorRewindsADatedStep(t *testing.T) {
 	steps := []Step{{Do: Parallel, Steps: []Step{step(Charge, Down, NoUndo), {Do: Sequence, Steps: []Step{step(Sleep), step(Charge, Dated, NoUndo)}}}}}
 	got := runCase(t, Case{Programs: []Program{{Steps: steps, Then: []Repair{{Do: Rewind}}}}})
@@ -86,13 +86,13 @@ func TestOperatorRewindsADatedStep(t *testing.T) {
 
 // No attempt has begun, and a rewind repeats only the last one. The code is rightly told that its answer is lost.
 func TestLastAttemptIsTheFirstRequest(t *testing.T) {
-	check(t, Case{Programs: []Program{{Steps: []Step{step(Charge, RetryWith, ScheduleToStart, Held, AnswerLost)}, Then: []Repair{{Do: Rewind}}}}})
+	checkUnderBothRules(t, Case{Programs: []Program{{Steps: []Step{step(Charge, RetryWith, ScheduleToStart, Held, AnswerLost)}, Then: []Repair{{Do: Rewind}}}}})
 }
 
 // The next start takes the place of a canceled child, so the queue rightly refuses its retry.
 func TestRetryOfACanceledChildIsRefused(t *testing.T) {
 	first := Step{Do: Start, With: features{Retry}, Fates: []Fate{{Do: Cancel, At: Acted}}}
-	check(t, Case{With: features{FarApart}, Programs: []Program{
+	checkUnderBothRules(t, Case{With: features{FarApart}, Programs: []Program{
 		{Number: 36, Scene: Line, With: features{RefuseWhenFull, ByParent}, Steps: []Step{first, step(Start, Stubborn)}},
 	}})
 }
@@ -100,7 +100,7 @@ func TestRetryOfACanceledChildIsRefused(t *testing.T) {
 // One newer start does not fill two places, so the retry of a canceled child joins the end of the line.
 func TestRetryOfACanceledChildFindsAFreePlace(t *testing.T) {
 	second := Step{Do: Start, With: features{Retry}, Fates: []Fate{{Do: Cancel, At: Acted}}}
-	check(t, Case{With: features{Replays}, Programs: []Program{
+	checkUnderBothRules(t, Case{With: features{Replays}, Programs: []Program{
 		{Number: 24, Scene: Line, With: features{CancelOldest, TwoPlaces, ByParent}, Steps: []Step{step(Start), second, step(Start)}},
 	}})
 }
@@ -108,20 +108,26 @@ func TestRetryOfACanceledChildFindsAFreePlace(t *testing.T) {
 // The first attempt outlasts the limit of all, so the handler gets no second one that could hide it.
 func TestHandlerKeepsTheLimitOfAllAttempts(t *testing.T) {
 	wait := step(Check, ScheduleToStart, Held, Caught)
-	check(t, Case{Programs: []Program{{Steps: []Step{wait, wait, wait, step(Sleep), step(Charge, RetryWith, ScheduleToClose, Held, Stubborn, Declined)}}}})
+	checkUnderBothRules(t, Case{Programs: []Program{{Steps: []Step{wait, wait, wait, step(Sleep), step(Charge, RetryWith, ScheduleToClose, Held, Stubborn, Declined)}}}})
 }
 
 // TestRewindAfterAtMostOnce has a combination that 400 ordinary seeds can miss.
 func TestRewindAfterAtMostOnce(t *testing.T) {
-	check(t, Case{Programs: []Program{
-		{Number: 0, Then: []Repair{{Do: RewindKeep}}, Steps: []Step{step(Charge, AtMostOnce, AnswerLost)}},
-		{Number: 1, Then: []Repair{{Do: Rewind}}, Steps: []Step{step(Mail, AtMostOnce, AnswerLost)}},
-	}})
+	for _, with := range []features{nil, {OldRules}, {Overrules}} {
+		result := check(t, Case{With: with, Programs: []Program{
+			{Number: 0, Then: []Repair{{Do: RewindKeep}}, Steps: []Step{step(Charge, AtMostOnce, AnswerLost)}},
+			{Number: 1, Then: []Repair{{Do: Rewind}}, Steps: []Step{step(Mail, AtMostOnce, AnswerLost, NoUndo)}},
+			{Number: 2, Then: []Repair{{Do: Rewind}}, Steps: []Step{step(Mail, AtMostOnce, AnswerLost)}},
+		}})
+		if rewound := slices.Contains(result.Met[1], Rewind); rewound != slices.Contains(with, Overrules) {
+			t.Errorf("with %v, the run was rewound: %t", with, rewound)
+		}
+	}
 }
 
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
-	check(t, Case{Programs: []Program{
+	checkUnderBothRules(t, Case{Programs: []Program{
 		{Number: 0, Scene: Chat, With: features{Continue}, Steps: []Step{step(Raise, Queried), step(RunAndRaise, Blank, Queried)}},
 		{Number: 1, Scene: Chat, Steps: []Step{step(RunAndUpdate, Repeated), step(RunAndRaise, Repeated), step(RunAndRaise, Purged)}},
 		{Number: 2, Scene: Line, Steps: []Step{step(Start, Timed), step(Start, Timed), step(Start), step(Start)}},
@@ -131,7 +137,7 @@ func TestRareScenes(t *testing.T) {
 }
 
 func TestMessagesArriveWhileAChatSaves(t *testing.T) {
-	c := Case{With: features{Edition2}}
+	c := Case{}
 	for i, steps := range [][]Step{
 		{step(RunAndRaise), step(RunAndRaise, AtEnd), step(RunAndRaise, AfterEnd)},
 		{step(RunAndRaise), step(RunAndUpdate, AtEnd, Repeated)},
@@ -148,7 +154,7 @@ func TestMessagesArriveWhileAChatSaves(t *testing.T) {
 // The function runs on while its host is taken for dead. Neither its undo nor the next run of its queue may begin.
 func TestHostIsCutOffDuringACall(t *testing.T) {
 	cut := []Fate{{Do: CutOff, At: Began}}
-	for _, with := range []features{{Edition1}, {Edition2, Workers}} {
+	for _, with := range []features{{OldRules}, {Workers}} {
 		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Charge, With: features{AtMostOnce, Lengthy}, Fates: cut}}}}})
 		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Mail, With: features{Lengthy}, Fates: cut}, step(Fail)}}}})
 		check(t, Case{With: with, Programs: []Program{{Scene: Line, Steps: []Step{{Do: Start, With: features{Lengthy}, Fates: cut}, step(Start)}}}})
@@ -158,12 +164,12 @@ func TestHostIsCutOffDuringACall(t *testing.T) {
 // A vote, the deadline and a cancellation arrive during a call that succeeds. The deadline must not win then.
 func TestDeadlineInACanceledScope(t *testing.T) {
 	first := Step{Do: Grant, With: features{Stubborn, Stalled}, Fates: []Fate{{Do: Cancel, At: Began}}}
-	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Scene: Ballot, Steps: []Step{first, step(Revoke)}}}})
+	check(t, Case{With: features{Careless}, Programs: []Program{{Scene: Ballot, Steps: []Step{first, step(Revoke)}}}})
 }
 
 // The host cannot read the input of a call that is canceled meanwhile. The outage is not the outcome of that call.
 func TestCanceledCallWithAnUnreadInput(t *testing.T) {
-	c := Case{With: features{Edition2, Workers, FarApart}}
+	c := Case{With: features{Workers, FarApart}}
 	for n := range 24 { // in some of them, the outage begins when the host reads the input
 		fates := []Fate{{Do: CodecOutage, At: Reached, N: n % 4}, {Do: Cancel, At: Reached}}
 		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{{Do: Charge, Fates: fates}}})
@@ -173,7 +179,7 @@ func TestCanceledCallWithAnUnreadInput(t *testing.T) {
 
 // The worker runs the turn behind the charge, and the attempt has taken a while to reach it.
 func TestTurnOnAWorkerIsNotOlderThanItsStep(t *testing.T) {
-	c := Case{With: features{Edition2, Careless, Workers, FarApart, Crowded}}
+	c := Case{With: features{Careless, Workers, FarApart, Crowded}}
 	for n := range 8 {
 		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{step(Charge)}})
 	}
@@ -186,12 +192,12 @@ func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }
 func TestRepeatedAttemptKeepsThePlaceInWithoutPlace(t *testing.T) {
 	cutOff := Step{Do: Start, With: features{Aside, Lengthy}, Fates: []Fate{{Do: CutOff, At: Began}}}
 	for _, policy := range []features{nil, {CancelOldest}, {CancelAside}, {RefuseWhenFull}} {
-		check(t, Case{With: features{Edition2}, Programs: []Program{{Number: 16, Scene: Line, With: policy, Steps: []Step{cutOff, step(Start)}}}})
+		check(t, Case{Programs: []Program{{Number: 16, Scene: Line, With: policy, Steps: []Step{cutOff, step(Start)}}}})
 	}
 }
 
 func TestKeptFailureOfACanceledStepIsUnknown(t *testing.T) {
-	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+	check(t, Case{With: []Feature{Careless, Guarded}, Programs: []Program{
 		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{
 			{Do: Sequence, Steps: []Step{
 				{Do: Hedge, Steps: []Step{
@@ -207,16 +213,14 @@ func TestKeptFailureOfACanceledStepIsUnknown(t *testing.T) {
 // The result of a third step starts the fallback, and the first choice fails only after the run has given up.
 func TestReplacedStepFailsAtTheEnd(t *testing.T) {
 	hedge := Step{Do: Hedge, With: features{Paced}, Steps: []Step{step(Charge, Stubborn, NoUndo, Down), step(Charge, NoUndo)}}
-	for _, edition := range []Feature{Edition0, Edition1, Edition2} {
-		check(t, Case{With: features{edition, Careless, Guarded}, Programs: []Program{{Number: 22, Then: []Repair{{Do: RewindFrom}},
-			Steps: []Step{{Do: Fallback, Steps: []Step{hedge}}, step(Charge, NoUndo, DownTwice)}}}})
-	}
+	checkUnderBothRules(t, Case{With: features{Careless, Guarded}, Programs: []Program{{Number: 22, Then: []Repair{{Do: RewindFrom}},
+		Steps: []Step{{Do: Fallback, Steps: []Step{hedge}}, step(Charge, NoUndo, DownTwice)}}}})
 }
 
 // A redo gives the first choice, its fallback or both another input. The fallback has paid, or has failed, too.
 func TestReplacedStepGetsAnotherInput(t *testing.T) {
 	fallbacks := []Step{step(Charge, Stubborn, NoUndo), step(Charge, Chained, NoUndo, Down), step(Charge, Chained, Local, NoUndo, Down)}
-	for _, with := range []features{{Edition0, Guarded}, {Edition2, Careless, Guarded, OwnNames}} {
+	for _, with := range []features{{OldRules, Guarded}, {Careless, Guarded, OwnNames}} {
 		c := Case{With: with}
 		for _, first := range []Step{step(Charge, Chained, NoUndo, Down), step(Charge, NoUndo, Down)} {
 			for _, fallback := range fallbacks {
@@ -236,31 +240,31 @@ func TestReplacedStepGetsAnotherInput(t *testing.T) {
 // The first rewind holds the replaced step until the run fails again, and cancels it.
 func TestReplacedStepAfterTwoRewinds(t *testing.T) {
 	hedge := Step{Do: Hedge, With: features{Paced}, Steps: []Step{step(Charge, NoUndo, Down), step(Charge, NoUndo)}}
-	check(t, Case{With: features{Edition2, Careless, Guarded, OwnNames}, Programs: []Program{{Number: 24,
+	check(t, Case{With: features{Careless, Guarded, OwnNames}, Programs: []Program{{Number: 24,
 		Then: []Repair{{Do: RewindFrom}, {Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
 }
 
 func TestFallbackBetweenTheTriesOfALocalActivity(t *testing.T) {
 	hedge := Step{Do: Hedge, Steps: []Step{step(Charge, Local, RetryWith, Stubborn, NoUndo, Down), step(Charge, NoUndo)}}
-	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 7,
+	check(t, Case{With: features{Careless, Guarded}, Programs: []Program{{Number: 7,
 		Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}}}})
 }
 
 func TestKeptFailureOfANewStepHasNotBegun(t *testing.T) {
 	both := Step{Do: Parallel, Steps: []Step{step(Charge, Within, Chained, Stubborn), step(Charge, NoUndo)}}
-	check(t, Case{With: features{Edition2, Careless, Guarded}, Programs: []Program{{Number: 21,
+	check(t, Case{With: features{Careless, Guarded}, Programs: []Program{{Number: 21,
 		Then: []Repair{{Do: RewindFrom, Back: 1}, {Do: RewindFrom}}, Steps: []Step{step(Charge), both, step(Charge, NoUndo, DownTwice)}}}})
 }
 
 func TestRestartAfterContinueAsNewHasNoOldItems(t *testing.T) {
-	check(t, Case{With: []Feature{Edition2}, Programs: []Program{
+	check(t, Case{Programs: []Program{
 		{Then: []Repair{{Do: Restart}}, Steps: []Step{{Do: Charge}, {Do: Continue}}},
 	}})
 }
 
 func TestUnclearStepKeepsItsKeyFromAnotherInput(t *testing.T) {
 	for _, with := range [][]Feature{{Timeout, Chained, Stubborn, NoUndo}, {Timeout, Chained, Stubborn, NoUndo, Local}} {
-		check(t, Case{With: []Feature{Edition2, Guarded, OwnNames, ReadsCode}, Programs: []Program{
+		check(t, Case{With: []Feature{Guarded, OwnNames, ReadsCode}, Programs: []Program{
 			{Number: 10, Then: []Repair{{Do: RewindFrom}}, Steps: []Step{{Do: Charge}, {Do: Charge, With: with}, {Do: Charge, With: []Feature{NoUndo, DownTwice}}}},
 		}})
 	}
@@ -269,7 +273,7 @@ func TestUnclearStepKeepsItsKeyFromAnotherInput(t *testing.T) {
 func TestStepRunsAgainAfterItsFallbackWasRecalled(t *testing.T) {
 	for _, entry := range []Feature{Book, Signal} {
 		fallback := Step{Do: Fallback, Steps: []Step{step(Charge, Within, Slow), {Do: Child, Steps: []Step{step(entry)}}}}
-		check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+		check(t, Case{With: []Feature{Careless, Guarded}, Programs: []Program{
 			{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{fallback, step(Charge, NoUndo, DownTwice)}},
 		}})
 	}
@@ -278,7 +282,7 @@ func TestStepRunsAgainAfterItsFallbackWasRecalled(t *testing.T) {
 // The reply has the time in it, and the next step has the reply in its input.
 func TestReplyWithAnotherTimeParks(t *testing.T) {
 	chained := Step{Do: FanIn, Steps: []Step{step(Charge, Chained, NoUndo, AnswerLost)}}
-	for _, with := range []features{{Edition2, Careless, Guarded}, {Edition2, Careless, Guarded, ReadsCode}} {
+	for _, with := range []features{{Careless, Guarded}, {Careless, Guarded, ReadsCode}} {
 		result := check(t, Case{With: with, Programs: []Program{{Number: 31, Then: []Repair{{Do: RewindFrom}},
 			Steps: []Step{{Do: Handler, Steps: []Step{step(Charge)}}, chained, step(Charge, NoUndo, DownTwice)}}}})
 		if result.Rewinds[0][parked] != 1 {
@@ -288,7 +292,7 @@ func TestReplyWithAnotherTimeParks(t *testing.T) {
 }
 
 func TestUnclearStepKeepsItsTimeWithItsKey(t *testing.T) {
-	c := Case{With: features{Edition2, Careless, Guarded}}
+	c := Case{With: features{Careless, Guarded}}
 	for _, with := range []features{nil, {Local}, {RetryWith}} {
 		both := Step{Do: FanIn, Steps: []Step{step(Charge), step(Charge, append(with, Dated, NoUndo, AnswerLost)...)}}
 		c.Programs = append(c.Programs, Program{Number: len(c.Programs), Then: []Repair{{Do: RewindFrom}},
@@ -300,12 +304,12 @@ func TestUnclearStepKeepsItsTimeWithItsKey(t *testing.T) {
 // The saga has succeeded, and waits for its steps, when a race cancels one of them.
 func TestLoserOfARaceInAFinishingSagaIsNamed(t *testing.T) {
 	race := Step{Do: Select, Steps: []Step{step(Charge, Yields), step(Charge, Stubborn)}}
-	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{{Do: Hasty, Steps: []Step{step(Peek), race}}}}}})
+	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{{Do: Hasty, Steps: []Step{step(Peek), race}}}}}})
 }
 
 // The second program crashes the worker, so that the messages pile up. The rewound run parks before its reply.
 func TestAnsweredUpdateWasReceivedAlthoughTheRewoundRunIsTerminated(t *testing.T) {
-	check(t, Case{With: []Feature{Edition2, Careless, Workers, Canary}, Programs: []Program{
+	check(t, Case{With: []Feature{Careless, Workers, Canary}, Programs: []Program{
 		{Number: 32, Scene: Chat, With: []Feature{Lingers}, Then: []Repair{{Do: Rewind}}, Steps: []Step{
 			{Do: RunAndRaise, With: []Feature{AtEnd, Down}},
 			{Do: RunAndRaise},
@@ -336,17 +340,15 @@ func TestAnsweredUpdateWasReceivedAlthoughTheRewoundRunIsTerminated(t *testing.T
 // The timer of the hedge fires during the last turn, so the history lacks it. The rewound run gets it first.
 func TestTimerFromTheLastTurnOvertakesAStep(t *testing.T) {
 	hedge := Step{Do: Hedge, Steps: []Step{step(Charge, NoUndo, Down), step(Charge, Local, Stubborn, NoUndo, AnswerLost)}}
-	for _, edition := range []Feature{Edition1, Edition2} {
-		check(t, Case{With: []Feature{edition, Guarded}, Programs: []Program{
-			{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
-		}})
-	}
+	checkUnderBothRules(t, Case{With: []Feature{Guarded}, Programs: []Program{
+		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
+	}})
 }
 
 // The activity that paces the hedge calls no service, and the run parks for it.
 func TestRunParksForThePaceOfAHedge(t *testing.T) {
 	hedge := Step{Do: Hedge, With: []Feature{Paced}, Steps: []Step{step(Charge, Local, NoUndo, Down), step(Charge, NoUndo, Down)}}
-	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+	check(t, Case{With: []Feature{Careless, Guarded}, Programs: []Program{
 		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{hedge, step(Charge, NoUndo, DownTwice)}},
 	}})
 }
@@ -359,7 +361,7 @@ func TestUndoFailsAfterTheFunctionHasSucceeded(t *testing.T) {
 		{step(Charge), step(Mail, NoUndo), handler},
 		{step(Charge), handler, step(Continue), step(Mail, NoUndo)},
 	} {
-		check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{{Steps: steps}}})
+		check(t, Case{With: []Feature{Careless}, Programs: []Program{{Steps: steps}}})
 	}
 }
 
@@ -370,14 +372,14 @@ func sleepsAfterTheReturn(in Feature) Program {
 
 func TestSleepsThatOutlastTheFunction(t *testing.T) {
 	for _, in := range []Feature{Background, Handler} {
-		check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{sleepsAfterTheReturn(in)}})
+		check(t, Case{With: []Feature{Careless}, Programs: []Program{sleepsAfterTheReturn(in)}})
 	}
 }
 
 // The saga has succeeded, and rightly lets its steps run until the cancellation comes.
 func TestSagaFailsOnlyWhileItWaits(t *testing.T) {
 	late := Step{Do: Charge, With: features{Held, Stubborn, Forgotten}, Fates: []Fate{{Do: Cancel, At: Began}}}
-	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Steps: []Step{step(Charge, Slow, Forgotten), late, step(Continue), step(Charge)}}}})
+	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{step(Charge, Slow, Forgotten), late, step(Continue), step(Charge)}}}})
 }
 
 // The first rewind gives the step its unknown outcome back, and the second runs it again under its old key.
@@ -387,15 +389,15 @@ func TestDatedStepKeepsItsInputThroughTwoRewinds(t *testing.T) {
 		lost := step(Charge, append(form, Dated, Stubborn, NoUndo, Down)...)
 		for _, unknown := range []Step{dated, lost} {
 			caught := Step{Do: Sequence, With: features{Caught}, Fates: []Fate{{Do: Blackout, At: Reached, N: 1}}, Steps: []Step{step(Charge), unknown}}
-			check(t, Case{With: features{Edition1, Guarded, Replays, FarApart}, Programs: []Program{
+			checkUnderBothRules(t, Case{With: features{Guarded, Replays, FarApart}, Programs: []Program{
 				{Number: 7, Then: []Repair{{Do: RewindRedo}, {Do: RewindFrom}}, Steps: []Step{caught, step(Charge, NoUndo, DownTwice)}},
 			}})
 		}
 	}
 }
 
-// The late event now wins the race, so the saga's step is refused. Edition 0 does not object to such a rewind.
-func TestUnguardedRewindTakesAnotherBranch(t *testing.T) {
+// After the redo, the late event wins the race, and the code takes another branch than that of its old step.
+func TestRewindTakesAnotherBranch(t *testing.T) {
 	race := Step{Do: Race, Steps: []Step{step(Event), {Do: Saga, Steps: []Step{step(Charge)}}}}
-	check(t, Case{With: features{Edition0}, Programs: []Program{repaired(RewindRedo, step(Charge), race, step(Charge, Held, Declined))}})
+	checkUnderBothRules(t, Case{Programs: []Program{repaired(RewindRedo, step(Charge), race, step(Charge, Held, Declined))}})
 }

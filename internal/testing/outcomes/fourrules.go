@@ -11,22 +11,31 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// fourRules applies the rules of edition 2. The order of messages is in ballot.go, and sections are in transfer.go.
+// fourRules judges the runs that have the four rules. The order of messages is in ballot.go, and sections are in transfer.go.
 func (j judge) fourRules() {
-	j.eachSight(j.ownCancellation)
-	j.eachSight(j.admitsEffect)
+	eachSight := func(rule func(run, Step, *sight)) {
+		j.eachSight(func(r run, s Step, saw *sight) {
+			if j.owesFourRules(r) {
+				rule(r, s, saw)
+			}
+		})
+	}
+	eachSight(j.ownCancellation)
+	eachSight(j.admitsEffect)
 	if j.life() > 0 {
 		return
 	}
-	j.eachSight(j.realOutcome)
-	j.eachSight(j.blockEnd)
-	j.eachSight(j.owedWork)
+	eachSight(j.realOutcome)
+	eachSight(j.blockEnd)
+	eachSight(j.owedWork)
 	for _, id := range slices.Sorted(maps.Keys(j.runs)) {
-		if r := j.runs[id]; !byForce.excuses(r.Status == history.Terminated) {
+		switch r := j.runs[id]; {
+		case !j.owesFourRules(r):
+		case byForce.excuses(r.Status == history.Terminated):
+			j.namesOpenCalls(r)
+		default:
 			j.nothingAfter(r, r.job.Path, r.Completed, blockWaits)
 			j.namesDoubts(r)
-		} else {
-			j.namesOpenCalls(r)
 		}
 	}
 }
@@ -125,7 +134,7 @@ func (j judge) namesDoubts(r run) {
 			doubts[f.Path] = true
 		}
 	}
-	if named := stepsToCheck(r.Instance); len(named) < len(doubts) {
+	if named := r.ToCheck; len(named) < len(doubts) {
 		j.complain(doubtIsNamed, "%v are in force, and the status of %s names %v", slices.Sorted(maps.Keys(doubts)), r.ID, named)
 	}
 }
@@ -142,7 +151,7 @@ func (j judge) namesOpenCalls(r run) {
 			open[f.Path] = true
 		}
 	}
-	if named := stepsToCheck(r.Instance); len(named) < min(len(open), 20) {
+	if named := r.ToCheck; len(named) < min(len(open), 20) {
 		j.complain(doubtIsNamed, "%v were running at the termination, and the status of %s names %v", slices.Sorted(maps.Keys(open)), r.ID, named)
 	}
 }

@@ -31,9 +31,6 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	g := Generator{seed: seed, on: map[role][]Feature{}}
 	dice := rand.New(rand.NewPCG(uint64(seed), 0))
 	style := styleOf(seed, with, without)
-	if unprotected.excuses(slices.Contains(style, Edition0)) {
-		without = slices.Concat(without, protected)
-	}
 	often := features{} // careless code goes wrong where steps take time, and are given up
 	if slices.Contains(style, Careless) {
 		often = features{Within, Slow, Stubborn, Caught, Cancel}
@@ -71,23 +68,27 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	return g
 }
 
-// styleOf returns the edition of a seed, and whether it is careless. Only with can join Careless to an earlier edition.
+// styleOf returns the rules of a seed, and whether it is careless. Only with can join Careless to the old rules.
 func styleOf(seed int, with, without features) features {
+	var asked features
+	if slices.Contains(with, Upgrade) {
+		asked = features{OldRules, Upgrade}
+	} else if slices.Contains(with, OldRules) {
+		asked = features{OldRules}
+	}
 	careless := slices.Contains(with, Careless)
 	for _, row := range catalog {
 		careless = careless || row.careless && overlap(row.all, with)
 	}
-	edition := slices.IndexFunc(with, func(f Feature) bool { return slices.Contains(editions, f) })
-	if careless && edition >= 0 {
-		return features{with[edition], Careless}
+	if careless {
+		asked = append(asked, Careless)
 	}
-	for i := range styles {
-		s := styles[(seed+i)%len(styles)]
-		if !overlap(s, without) && (edition < 0 || s[0] == with[edition]) && (!careless || slices.Contains(s, Careless)) {
+	for i := 0; i < len(styles) && asked == nil; i++ {
+		if s := styles[(seed+i)%len(styles)]; !overlap(s, without) {
 			return slices.Clone(s)
 		}
 	}
-	return nil
+	return asked
 }
 
 // Case returns the case.

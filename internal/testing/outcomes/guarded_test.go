@@ -70,7 +70,7 @@ func TestGuardedRewinds(t *testing.T) {
 		{"a purged child", losesChild, Tally{turnedDown: 1, "child-gone": 1}},
 		{"a critical section", failsInSection, Tally{turnedDown: 1, "lock": 1}},
 	}
-	for _, with := range []features{{Edition2, Workers}, {Edition1}} {
+	for _, with := range []features{{Workers}, {OldRules}} {
 		c := Case{With: slices.Concat(with, features{Guarded, OwnNames, ReadsCode, RollsBack})}
 		for i, test := range tests {
 			test.program.Number = i
@@ -85,7 +85,7 @@ func TestGuardedRewinds(t *testing.T) {
 }
 
 func TestUnansweredCallStopsARewind(t *testing.T) {
-	if got := check(t, Case{With: features{Edition1, Guarded}, Programs: []Program{leavesACall}}).Rewinds[0]; got["unanswered"] != 1 {
+	if got := check(t, Case{With: features{OldRules, Guarded}, Programs: []Program{leavesACall}}).Rewinds[0]; got["unanswered"] != 1 {
 		t.Errorf("got %v", got)
 	}
 }
@@ -94,7 +94,7 @@ func TestUnansweredCallStopsARewind(t *testing.T) {
 // operator must ignore that.
 func TestRedoClaimsAReply(t *testing.T) {
 	p := repaired(RewindRedo, step(Charge), step(Update), pay(Down))
-	if got := check(t, Case{With: features{Edition2, Guarded, ReadsCode}, Programs: []Program{p}}).Rewinds[0]; got[string(history.Ignore)] != 1 || got[leftParked] != 0 {
+	if got := check(t, Case{With: features{Guarded, ReadsCode}, Programs: []Program{p}}).Rewinds[0]; got[string(history.Ignore)] != 1 || got[leftParked] != 0 {
 		t.Errorf("got %v", got)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise"
 )
 
-// The steps of this file handle a failure in ways that a history does not explain. Only a guarded rewind is safe there.
+// The steps of this file handle a failure in ways that a history does not explain. Only its guard makes a rewind safe there.
 
 var (
 	apologize = reprise.NewActivity[call, none]("apologize")

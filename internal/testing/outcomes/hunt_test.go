@@ -39,7 +39,7 @@ func TestFixedSeeds(t *testing.T) {
 	seeds := dose.Of(5, dose.Hunt(20, 34))
 	pairs, rewinds := hunt(t, 1, func(done int) bool { return done < seeds })
 	if rewinds[ranOn] <= rewinds[parked] {
-		t.Errorf("more guarded rewinds must run on than park: %v", rewinds)
+		t.Errorf("more rewinds must run on than park: %v", rewinds)
 	}
 	if pairs[[2]Feature{Charge, Crash}] == 0 {
 		t.Error("no charge has met a crash")
@@ -83,7 +83,7 @@ func hunt(t *testing.T, first int, more func(done int) bool) (Pairs, Tally) {
 		}
 	}
 	t.Logf("%d programs ran on %d clusters; %v", done*programsPerCase, done, pairs)
-	t.Logf("guarded rewinds: %v", rewinds)
+	t.Logf("rewinds: %v", rewinds)
 	for rule, n := range problems {
 		t.Errorf("%d programs broke the rule: %s", n, rule)
 	}
@@ -135,4 +135,14 @@ func check(t *testing.T, c Case) Result {
 		t.Errorf("%v\n%s", p, p.Story)
 	}
 	return result
+}
+
+// bothRules has the settings for today's rules, and for the old ones.
+var bothRules = []features{nil, {OldRules}}
+
+func checkUnderBothRules(t *testing.T, c Case) {
+	t.Helper()
+	for _, rules := range bothRules {
+		check(t, Case{With: slices.Concat(c.With, rules), Programs: c.Programs})
+	}
 }

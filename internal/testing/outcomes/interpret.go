@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 const (
@@ -52,6 +53,7 @@ type frame struct {
 
 // progress is what the coroutines of an execution share.
 type progress struct {
+	began    time.Time
 	seen     report
 	ended    int // steps
 	returned bool
@@ -100,7 +102,8 @@ func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*rep
 // interpret runs the steps of a job, and leaves its report as the custom status.
 func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
-	f := frame{code: c, progress: &progress{seen: j.Seen}, block: &openBlock{}}
+	f := frame{code: c, progress: &progress{began: door.QuietNow(o), seen: j.Seen}, block: &openBlock{}}
+	c.order(j.Path).noteRules(j.Path, oldruns.HasOldRules(o), f.began)
 	if f.seen == nil {
 		f.seen = report{}
 	}
@@ -164,11 +167,7 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	if s.has(Buggy) && f.process.release == badRelease {
 		panic("a bug in the release")
 	}
-	if guarded(f.trial.with) {
-		f.seen.of(s.Path).From = o.Now()
-	} else {
-		f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
-	}
+	f.seen.of(s.Path).From = o.Now()
 	if s.has(Shielded) {
 		f.block = nil // the blocks around it hold none of its sleeps back
 	}
@@ -186,7 +185,9 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	f.at(Passed, s.Path)
 	if err == nil {
 		if !f.seen.of(s.Path).Unseen {
-			f.checkRelease(string(o.InstanceID())+"/"+string(o.ExecutionID()), s)
+			execution := string(o.InstanceID()) + "/" + string(o.ExecutionID())
+			f.checkRelease(execution, s)
+			f.checkRules(firstTurn{execution, f.began.UnixMicro()}, s, oldruns.HasOldRules(o))
 		}
 		return kept, nil
 	}
@@ -219,12 +220,17 @@ func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	}
 }
 
-// checkRelease is called after a step has succeeded. If that was an activity, the execution has a recorded turn.
+// followsRecordedTurn reports whether the success of a step shows that its execution has a recorded turn of its own.
+func (c code) followsRecordedTurn(s Step) bool {
+	forks := func(r Repair) bool { return r.Do == Fork || r.Do == ForkRedo } // a fork replays under the IDs of its source
+	return slices.Contains(activities, s.Do) && !s.has(Local) && !slices.ContainsFunc(c.order(s.Path).program.Then, forks)
+}
+
+// checkRelease is called after a step has succeeded.
 //
 //reprisevet:ignore no decision depends on it
 func (c code) checkRelease(run string, s Step) {
-	forks := func(r Repair) bool { return r.Do == Fork || r.Do == ForkRedo } // a fork replays under the IDs of its source
-	if !c.trial.canary || !slices.Contains(activities, s.Do) || s.has(Local) || slices.ContainsFunc(c.order(s.Path).program.Then, forks) {
+	if !c.trial.canary || !c.followsRecordedTurn(s) {
 		return
 	}
 	if first, _ := c.trial.releases.LoadOrStore(run, c.process.release); first != c.process.release {
@@ -260,7 +266,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		return nil, f.handle(o, s)
 	case Background:
 		f.block = nil // as for Shielded
-		background(o, f.unawaited(s))
+		o.Background(f.unawaited(s))
 		return nil, nil
 	case Fail:
 		return nil, errGivenUp
@@ -279,7 +285,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 // keep notes the result of a step, and returns it if it stands for an effect.
 func (f frame) keep(o *reprise.Orchestration, s Step, do func(*reprise.Orchestration, Step) (receipt, error)) ([]receipt, error) {
 	r, err := do(o, s)
-	if err == nil && r != "" && s.has(services...) && inEdition2(f.trial.with) {
+	if err == nil && r != "" && s.has(services...) && !oldruns.HasOldRules(o) { // under the old rules, a rewound run publishes again
 		err = announce(o, s.Path, r)
 		f.seen.of(s.Path).Announced = err == nil
 	}
@@ -336,6 +342,15 @@ func retries(s Step) reprise.Retries {
 		return reprise.Retry(attempts, wait)
 	}
 	return reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return wait, c.Attempt < attempts })
+}
+
+// timerByRelease returns a named timer, whose duration the later releases change.
+func timerByRelease(o *reprise.Orchestration, r release) reprise.Future[none] {
+	d := lag / 2
+	if r != release1 {
+		d += lag / 20
+	}
+	return o.WithTimerName("pause").Timer(d)
 }
 
 func eventOf(s Step) reprise.Event[receipt] { return reprise.NewEvent[receipt](s.Path) }

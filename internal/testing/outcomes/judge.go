@@ -36,7 +36,7 @@ const (
 	newestUndoneFirst Rule = "a saga undoes its newest step first"
 )
 
-// A run claims its old effects after a guarded rewind, before it causes new ones.
+// A run claims its old effects after a rewind, before it causes new ones.
 const (
 	fallbackStands  Rule = "a step does not act after its fallback"
 	refundStands    Rule = "nothing is done on top of a refund"
@@ -52,7 +52,7 @@ const (
 	cancelArrives   Rule = "an acknowledged cancellation arrives"
 )
 
-// The four rules of edition 2, each with one that follows from it.
+// The four rules, each with one that follows from it.
 const (
 	callTellsOutcome Rule = "a call returns what has happened"
 	doubtIsNamed     Rule = "the status names each step that a person must check"
@@ -85,7 +85,7 @@ const (
 	callsSucceed    Rule = "a patient caller gets an answer"
 )
 
-// Schedules and canaries.
+// Schedules, canaries and upgrades.
 const (
 	runsTakeTurns Rule = "the runs of a schedule do not overlap, also after a rewind"
 	lastIsLatest  Rule = "the last result is that of the latest scheduled time"
@@ -93,6 +93,7 @@ const (
 	timeIsDecided Rule = "a scheduled time runs, or the schedule says why not"
 	attemptStays  Rule = "during a canary, an attempt has the release of its run"
 	releaseStays  Rule = "during a canary, a run stays with its release"
+	rulesStay     Rule = "an execution keeps the rules with which it began, and new ones get those of the code"
 )
 
 // judge applies the rules to the present life of a program.
@@ -109,9 +110,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.repetitions()
 	j.unrepeatables()
 	j.unconfirmedFork()
-	if guarded(j.met) {
-		j.claims()
-	}
+	j.claims()
 	j.ends()
 	j.eachSight(j.cause)
 	j.eachSight(j.success)
@@ -130,10 +129,8 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 		j.eachSight(j.timer)
 		j.eachSight(j.cancellation)
 	}
-	if inEdition2(j.met) {
-		j.fourRules()
-		j.eachSight(j.published)
-	}
+	j.fourRules()
+	j.eachSight(j.published)
 }
 
 func (j judge) eachSight(rule func(run, Step, *sight)) {
@@ -164,7 +161,7 @@ func (j judge) repetitions() {
 			s := j.steps[a.Path]
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
-			case a.life < b.life && (a.After != b.After && !guarded(j.met) || a.void && a.voided < b.life): // it follows another result, or is redone
+			case a.life < b.life && a.void && a.voided < b.life: // it is redone
 			case atLeastOnce.excuses(s.Do == Mail && a.key == b.key) && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
@@ -227,7 +224,7 @@ func (j judge) allowed(path string) (all cause) {
 	allow(passing, s.has(Busy, AnswerLost) && askedFor.excuses(!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || startsLate || j.troubles != nil))
 	allow(timedOut|canceled, j.steps.around(path, Within, Impatient) || j.steps.around(path, attemptLimits...))
 	allow(canceled, j.steps.around(path, Race) || j.steps.around(path, leaving...) || slices.Contains(j.met, Cancel))
-	if all&canceled != 0 && slices.Contains(j.met, Edition2) { // a canceled call has no retry, and shows its last error
+	if all&canceled != 0 && mayHaveTodaysRules(j.met) { // a canceled call has no retry, and shows its last error
 		allow(passing, s.has(Busy, AnswerLost))
 		allow(badPayload, canceledCodec.excuses(s.has(activities...) && slices.Contains(j.met, CodecOutage)))
 	}
@@ -314,9 +311,6 @@ func (j judge) undone(r run, s Step, saw *sight) {
 	for _, f := range j.effects {
 		if f.void || f.receipt != saw.Receipt && (j.startedAnew(f.life, j.life()) || !j.answersFor(r, s, f)) {
 			continue
-		}
-		if saw.is(neverBegan) && j.repeatsAllowed(f.life, j.life()) {
-			continue // without a guard, the code may take another branch, and never hear of its old step
 		}
 		late := slices.ContainsFunc(j.requests, func(q request) bool {
 			return q.undo && q.instance == r.ID && q.Path == s.Path && q.life == f.life && !q.from.After(f.at)

@@ -21,7 +21,7 @@ func lineOf(p Program) reprise.Queue {
 	n, limit := fmt.Sprint(p.places()), reprise.PerKey(p.places())
 	switch {
 	case p.has(CancelAside):
-		return reprise.NewQueue("only"+n, limit, cancelAside())
+		return reprise.NewQueue("only"+n, limit, reprise.CancelWithoutPlace())
 	case p.has(CancelOldest):
 		return reprise.NewQueue("newest"+n, limit, reprise.CancelOldest())
 	case p.has(RefuseWhenFull):
@@ -44,7 +44,7 @@ func (c code) contend(o *reprise.Orchestration, path string) (err error) {
 		return nil
 	}
 	if c.at(Reached, path); s.Do == RunAndRaise {
-		if _, ok, err := tryReceive(o); !ok && string(o.InstanceID()) == path { // a fork may begin before the event
+		if _, ok, err := said.TryReceive(o); !ok && string(o.InstanceID()) == path { // a fork may begin before the event
 			return errors.Join(err, errors.New("the first turn has no event"))
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Tally counts what has become of guarded rewinds. Each counts as one of the first three constants. Objections and
+// Tally counts what has become of rewinds. Each counts as one of the first three constants. Objections and
 // choices count under their codes.
 type Tally map[string]int
 
@@ -25,13 +25,14 @@ const (
 	rolledBack, leftParked    = "old code", "left parked"
 )
 
-// operator makes the guarded rewinds of one program, and overrules nothing. Only the goroutine of the order uses it.
+// operator makes the rewinds of one program. Only the goroutine of the order uses it.
 type operator struct {
 	tally Tally
 	parks []park
 	// made has the decisions since the last rewind; nil before the first.
-	made      map[reprise.InstanceID][]history.Decision
-	hasParked bool // since the last rewind
+	made       map[reprise.InstanceID][]history.Decision
+	hasParked  bool                // since the last rewind
+	objections []history.Objection // to the last rewind, if it was refused
 }
 
 // park is what a run that needs a decision has told the operator.
@@ -41,15 +42,13 @@ type park struct {
 	decision history.Decision // the answer, if any
 }
 
-// guarded reports whether the rewinds of a case with these settings are.
-func guarded(with features) bool { return overlap(with, features{Edition2, Guarded}) }
+// choices has what each repair does with undone steps.
+var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindFrom: history.RedoUndone, RewindKeep: history.KeepUndone, ForkRedo: history.RedoUndone}
 
-// rewindGuarded reads the plan, and rewinds a run without allowing repeats.
-func (o *order) rewindGuarded(id reprise.InstanceID, r Repair) error {
-	opts := client.RewindOptions{Reason: "repaired", Undone: choices[r.Do]}
-	if !slices.Contains(o.with, Edition2) {
-		opts.Guard = &history.Guard{}
-	}
+// rewind reads the plan, and rewinds a run.
+func (o *order) rewind(id reprise.InstanceID, r Repair, undone history.Undone) error {
+	opts := client.RewindOptions{Reason: "repaired", Undone: undone}
+	o.objections = nil
 	plan, err := o.plan(id, opts)
 	if err != nil {
 		return err
@@ -77,11 +76,20 @@ func (o *order) rewindGuarded(id reprise.InstanceID, r Repair) error {
 		o.tally[ranOn]++
 	} else if errors.Is(err, client.ErrRefused) {
 		o.tally[turnedDown]++
+		o.objections = plan.Objections
 		for _, objection := range plan.Objections {
 			o.tally[string(objection)]++
 		}
 	}
 	return err
+}
+
+// overrules reports whether the operator allows repeats after a refusal. Behind other objections, the judge could not
+// tell the effects that the operator has accepted from wrong ones.
+func (o *order) overrules() bool {
+	return slices.Contains(o.with, Overrules) && len(o.objections) > 0 && !slices.ContainsFunc(o.objections, func(c history.Objection) bool {
+		return c != history.ObjectionAtMostOnce && c != history.ObjectionCanceled
+	})
 }
 
 // plan returns the plan of a rewind, which is zero if there is none.
@@ -117,7 +125,7 @@ func (o *order) sweep(e *evidence) {
 	}
 }
 
-// awaitEnd waits for the end of an instance. After a guarded rewind, the operator meanwhile looks for parked runs.
+// awaitEnd waits for the end of an instance. After a rewind, the operator meanwhile looks for parked runs.
 func (o *order) awaitEnd(ctx context.Context, id reprise.InstanceID) error {
 	if o.made == nil {
 		_, err := o.client.Wait(ctx, id)

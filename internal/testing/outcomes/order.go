@@ -40,9 +40,10 @@ type order struct {
 	met      []Feature
 	canceled time.Time
 	keys     keyService
-	replies  map[string][]receipt       // to the updates of the present life, by path
-	raised   map[string]bool            // the events that a guarded rewind must not lose, by path
+	replies  map[string][]receipt       // to updates, by path; a rewind must keep to them
+	raised   map[string]bool            // the events that a rewind must not lose, by path
 	purged   map[reprise.InstanceID]run // the last status of each
+	oldJobs  []string                   // the paths of the jobs that have run under the old rules
 	notes    []note
 	problems []Problem
 }
@@ -64,7 +65,7 @@ func newOrder(r *trial, p Program) *order {
 	o := &order{trial: r, name: fmt.Sprint("p", p.Number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
 	o.ending, o.purged = make(chan struct{}), map[reprise.InstanceID]run{}
-	o.tally, o.raised = Tally{}, map[string]bool{}
+	o.tally, o.raised, o.replies = Tally{}, map[string]bool{}, map[string][]receipt{}
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -140,9 +141,6 @@ func (o *order) await() bool {
 	defer callers.Wait()
 	defer cancel()
 	o.mu.Lock()
-	if o.replies == nil || !guarded(o.with) { // a guarded rewind must keep to the replies
-		o.replies = map[string][]receipt{}
-	}
 	for _, s := range o.steps {
 		tardy := s.has(Tardy) && s.has(Within, Impatient) && o.made == nil
 		if s.has(Event, Update, Handler) && !o.raised[s.Path] && !tardy {
@@ -194,7 +192,7 @@ func (o *order) send(ctx context.Context, s Step) {
 			if err := client.Raise(ctx, o.client, root, eventOf(s), value); ctx.Err() == nil {
 				o.tolerate("raise "+s.Path, err)
 				o.mu.Lock()
-				o.raised[s.Path] = err == nil && guarded(o.with)
+				o.raised[s.Path] = err == nil
 				o.mu.Unlock()
 			}
 			return
@@ -216,18 +214,9 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	var err error
 	switch r.Do {
 	case Rewind, RewindRedo, RewindKeep, RewindFrom:
-		if guarded(o.with) {
-			o.sweep(e)
-			err = o.rewindGuarded(old, r)
-			break
-		}
-		err = rewind(o.ctx, o.client, old, r.Do)
-		// The operator knows that inputs have only unchanged times. A redo that changes inputs, or a lost answer of an
-		// entity, would repeat more.
-		changesInputs := r.Do == RewindRedo && overlap(o.program.features(), features{Chained, Dated})
-		if errors.Is(err, client.ErrRefused) && !changesInputs && !o.usesAccount() {
-			o.note("%s: %v; so repeats are allowed", r.Do, err)
-			if err = rewindWithRepeats(o.ctx, o.client, old, r.Do); err == nil {
+		o.sweep(e)
+		if err = o.rewind(old, r, choices[r.Do]); errors.Is(err, client.ErrRefused) && o.overrules() {
+			if err = o.rewind(old, r, choices[r.Do].AllowRepeats()); err == nil {
 				e.withRepeats = append(e.withRepeats, e.life()+1)
 			}
 		}
@@ -239,10 +228,7 @@ func (o *order) repair(r Repair, e *evidence) bool {
 		o.enrol(id, nil)
 		o.setRoot(id)
 		event := max(1, int(e.runs[old].HistoryEvents-1)*(10-r.Back)/10)
-		if err = client.ErrRefused; !unprotected.excuses(slices.Contains(o.with, Edition0)) {
-			err = fork(o.ctx, o.client, old, event, id, choices[r.Do])
-		}
-		if errors.Is(err, client.ErrRefused) {
+		if err = fork(o.ctx, o.client, old, event, id, choices[r.Do]); errors.Is(err, client.ErrRefused) {
 			if err = fork(o.ctx, o.client, old, event, id, choices[r.Do].AllowRepeats()); err == nil {
 				e.withRepeats = append(e.withRepeats, e.life()+1)
 			}
@@ -260,6 +246,11 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	}
 	e.repairs = append(e.repairs, r.Do)
 	return true
+}
+
+func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, undone history.Undone) error {
+	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: undone})
+	return err
 }
 
 // enrol notes an instance of the program.
@@ -292,7 +283,7 @@ func (o *order) meet(f Feature) {
 // tolerate notes the answer to a request that the cluster may refuse. Any other error is a problem.
 func (o *order) tolerate(request string, err error) {
 	o.note("%s: error %v", request, err)
-	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, errReplyGone) {
+	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplyGone) {
 		o.complain(callsSucceed, "%s: %v", request, err)
 	}
 }

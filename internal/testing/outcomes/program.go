@@ -55,7 +55,7 @@ const (
 	Began   Moment = "Began"   // an attempt has begun
 	Sent    Moment = "Sent"    // a caller is about to send the step of a scene
 	Undone  Moment = "Undone"  // the undo has just had its effect
-	Rewound Moment = "Rewound" // the operator is about to send a guarded rewind
+	Rewound Moment = "Rewound" // the operator is about to send a rewind
 	Decided Moment = "Decided" // the operator is about to send a decision
 	Again   Moment = "Again"   // the effect has just happened, after a repair
 )

@@ -15,14 +15,14 @@ func TestRewindsInSchedulesAndCanaries(t *testing.T) {
 		repaired(Rewind, pay(), pay(Down)),
 		repaired(Rewind, Step{Do: Child, With: features{NoUndo}, Steps: []Step{pay(Down, Retry)}}),
 	}
-	for _, edition := range (features{Edition1, Edition2}) {
-		c := Case{With: features{edition, Workers, Canary}, Programs: slices.Repeat(programs, 5)}
+	for _, rules := range bothRules {
+		c := Case{With: append(features{Workers, Canary}, rules...), Programs: slices.Repeat(programs, 5)}
 		for i := range c.Programs {
 			c.Programs[i].Number = i
 		}
 		for i, met := range check(t, c).Met {
 			if !slices.Contains(met, Rewind) {
-				t.Errorf("with %s, nothing was rewound in %v", edition, c.Programs[i])
+				t.Errorf("with %v, nothing was rewound in %v", c.With, c.Programs[i])
 			}
 		}
 	}
@@ -38,8 +38,7 @@ func TestRepairsOfRunsThatUseTheLastResult(t *testing.T) {
 	for i := range c.Programs {
 		c.Programs[i].Number = i
 	}
-	for _, edition := range (features{Edition0, Edition2}) { // only edition 0 forks without allowing repeats
-		c.With = features{edition}
+	for _, c.With = range bothRules {
 		check(t, c)
 	}
 }

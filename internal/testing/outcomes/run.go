@@ -9,12 +9,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 	"github.com/reprise-run/reprise/outbox"
 )
 
@@ -46,7 +49,9 @@ type trial struct {
 	orders    map[string]*order // by name; it does not change
 	blows     blows
 	canary    bool
-	releases  sync.Map // that have taken a step, by execution
+	releases  sync.Map                  // that have taken a step, by execution
+	rules     sync.Map                  // whether they were the old ones at that step, by firstTurn
+	upgraded  atomic.Pointer[time.Time] // since then, no process begins runs under the old rules
 }
 
 // Run runs a case in a synctest bubble of its own. Nodes and workers write to log.
@@ -69,6 +74,9 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		var running sync.WaitGroup
 		for _, o := range orders {
 			running.Go(o.run)
+		}
+		if c.has(Upgrade) {
+			r.spawn(r.upgrade)
 		}
 		if c.has(Buggy) {
 			time.Sleep(programsPerCase*stagger + lag)
@@ -107,11 +115,11 @@ func (r *trial) prepare(c Case) {
 		time.Sleep(raftPace / 2)
 	}
 	if r.canary = slices.Contains(c.With, Canary) && r.workers != nil && !c.has(Buggy); r.canary {
-		must(setCanary(r.ctx, r.client, release2))
+		must(r.client.SetCanary(r.ctx, history.Canary{Release: string(release2), Percent: 50}))
 		r.deploy(release2, r.workers[0])
 	}
 	if c.has(Session) {
-		must(expireEntities(r.ctx, r.client))
+		must(r.client.SetTaskHub(r.ctx, r.client.TaskHubName(), &history.HubSettings{Retain: history.Retention{Entities: entityStay}}))
 	}
 	if c.has(Queued) {
 		for _, q := range queues {
@@ -139,7 +147,11 @@ type code struct {
 }
 
 func (r *trial) registry(p *process) *reprise.Registry {
-	registry := reprise.NewRegistry(append(registryOptions(r.with), reprise.WithCodec(r.codec), reprise.WithLogger(r.log))...)
+	opts := []reprise.RegistryOption{reprise.WithCodec(r.codec), reprise.WithLogger(r.log)}
+	if p.oldRules {
+		opts = append(opts, oldrules.Option())
+	}
+	registry := reprise.NewRegistry(opts...)
 	c := code{r, p}
 	reprise.Bind(registry, interpret, c.interpret)
 	c.bindActivities(registry)

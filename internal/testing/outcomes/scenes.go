@@ -127,10 +127,8 @@ func (o *order) repairFirst(ctx context.Context, e *evidence) {
 		if as := reprise.InstanceID(fmt.Sprint(id, "f", i)); err == nil && r.Do == Fork {
 			o.enrol(as, nil)
 			err = fork(ctx, o.client, id, max(1, int(in.HistoryEvents-1)*(10-r.Back)/10), as, choices[Fork].AllowRepeats())
-		} else if err == nil && guarded(o.with) {
-			err = o.rewindGuarded(id, r)
 		} else if err == nil {
-			err = rewind(ctx, o.client, id, Rewind)
+			err = o.rewind(id, r, choices[r.Do])
 		}
 		if o.tolerate(string(r.Do), err); err == nil {
 			o.meet(r.Do)
@@ -229,6 +227,13 @@ func (o *order) startOf(s sending) (reprise.Orchestrator[string, none], string, 
 	return chat, o.name, opts
 }
 
+func clientFor(c *client.Client, s Step) *client.Client {
+	if s.has(Repeated) {
+		return c.WithMessageID(s.Path)
+	}
+	return c
+}
+
 // call sends a step as a client.
 func (o *order) call(ctx context.Context, s sending) (reply receipt, err error) {
 	c := clientFor(o.client, s.Step)
@@ -236,9 +241,9 @@ func (o *order) call(ctx context.Context, s sending) (reply receipt, err error) 
 	case Start:
 		_, err = client.Run(ctx, c, d, in, opts...)
 	case RunAndRaise:
-		_, err = runAndRaise(ctx, c, d, in, said, s.Path, opts...)
+		_, err = client.RunAndRaise(ctx, c, d, in, said, s.Path, opts...)
 	case RunAndUpdate:
-		_, reply, err = runAndUpdate(ctx, c, d, in, asked, s.Path, opts...)
+		_, reply, err = client.RunAndUpdate(ctx, c, d, in, asked, s.Path, opts...)
 	case Raise:
 		err = client.Raise(ctx, c, reprise.InstanceID(in), said, s.Path)
 	case Signal:
@@ -254,7 +259,7 @@ func (o *order) commitRow(ctx context.Context, s sending) (err error) {
 	case Start:
 		row, err = client.PrepareRun(ctx, c, d, in, opts...)
 	case RunAndRaise:
-		row, err = prepareRunAndRaise(ctx, c, d, in, said, s.Path, opts...)
+		row, err = client.PrepareRunAndRaise(ctx, c, d, in, said, s.Path, opts...)
 	case Raise:
 		row, err = client.PrepareRaise(ctx, c, reprise.InstanceID(in), said, s.Path)
 	case Signal:
@@ -318,7 +323,10 @@ func (c code) forward(from reprise.Sender, paths []string) (children []reprise.F
 		case s.Do == Raise:
 			err = said.Send(from, reprise.InstanceID(in), path)
 		case s.Do == RunAndRaise:
-			err = startAndSend(parent, d, in, path, o.program.reopens(), opts)
+			if o.program.reopens() {
+				opts = append(opts, reprise.ReplaceCompleted())
+			}
+			err = reprise.StartAndSend(parent, d, in, said, path, opts...)
 		case !ok:
 			_, err = d.StartDetached(from, in, opts...)
 		case s.has(Retry) && !s.has(Down):
@@ -358,5 +366,5 @@ func (j judge) sceneEnds(also func(run) bool) {
 
 // canceledWhileBusy reports whether a run has failed with the real outcome of a call, whose retry was canceled.
 func (j judge) canceledWhileBusy(r run) bool {
-	return slices.Contains(j.met, Edition2) && overlap(j.met, features{Cancel, Deadline}) && errors.Is(reprise.ErrorOf(reprise.JSON, r.Failure), errBusy)
+	return mayHaveTodaysRules(j.met) && overlap(j.met, features{Cancel, Deadline}) && errors.Is(reprise.ErrorOf(reprise.JSON, r.Failure), errBusy)
 }

@@ -9,7 +9,7 @@ import (
 
 // The scope has returned, and waits for a call that a limiter holds.
 func TestSleepOutlastsTheFunctionOfItsBlock(t *testing.T) {
-	check(t, Case{With: []Feature{Edition2, Careless}, Programs: []Program{{Steps: []Step{
+	check(t, Case{With: []Feature{Careless}, Programs: []Program{{Steps: []Step{
 		{Do: Hasty, With: []Feature{Scoped}, Steps: []Step{{Do: Charge}, {Do: Charge, With: []Feature{Held}}, {Do: Sleep}}},
 	}}}})
 }

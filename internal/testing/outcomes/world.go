@@ -60,8 +60,9 @@ type world struct {
 	exits   sync.WaitGroup // all that ends with a process
 	planned chan struct{}  // has a token during a planned restart
 
-	mu       sync.Mutex // guards troubles, and the fields of hosts and processes
+	mu       sync.Mutex // guards the fields below, and the fields of hosts and processes
 	troubles []*trouble
+	oldRules bool // for the processes that start from now on
 }
 
 // host is what survives the process of a node or a worker.
@@ -76,13 +77,14 @@ type host struct {
 
 // process is one life of a node or a worker. Go cannot kill its goroutines, so services ignore them when it is dead.
 type process struct {
-	host    *host
-	release release
-	alive   context.Context
-	die     context.CancelFunc
-	stop    func(context.Context)
-	stopped bool // somebody has called stop
-	conns   []net.Conn
+	host     *host
+	release  release
+	oldRules bool // its new runs begin under them
+	alive    context.Context
+	die      context.CancelFunc
+	stop     func(context.Context)
+	stopped  bool // somebody has called stop
+	conns    []net.Conn
 
 	node    *cluster.Node
 	door    *bufconn.Listener
@@ -107,6 +109,7 @@ type trouble struct {
 // open starts all hosts with a release.
 func (w *world) open(first release) {
 	w.network, w.roster, w.planned = peer.NewMemory(1), roster.New(), make(chan struct{}, 1)
+	w.oldRules = slices.Contains(w.with, OldRules)
 	delay := time.Millisecond
 	if slices.Contains(w.with, FarApart) {
 		delay *= 30
@@ -161,7 +164,7 @@ func (w *world) processOf(h *host) *process {
 // start starts a process, and waits until it is ready or dead.
 func (w *world) start(h *host) {
 	w.mu.Lock()
-	p := &process{host: h, release: h.release}
+	p := &process{host: h, release: h.release, oldRules: w.oldRules}
 	launch := w.launchNode
 	if h.disk == nil {
 		launch = w.launchWorker
