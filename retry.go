@@ -208,7 +208,8 @@ func (a *attempts) attempt() {
 	a.future.trail.nextAttempt()
 	a.waits = false
 	a.count++
-	if p := a.begin(a.ended); p != nil {
+	var p *engine.Promise
+	if a.decide(func() { p = a.begin(a.ended) }); p != nil {
 		if a.current = p; a.count == 1 {
 			a.future.taskID = p.ID()
 		}
@@ -244,7 +245,7 @@ func (a *attempts) ended(p *engine.Promise) {
 			if p.Failure.RetryAfter() == 0 {
 				a.about.Failures++
 			}
-			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })
+			a.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
 			a.o.h.AllowJitter(a.current, wait.jitter)
 			a.report(a.count+1, due)
 			a.keepInDoubt()

@@ -43,6 +43,8 @@ type runningPanic struct {
 	goesOn bool
 	// undoes is true if the history has an undo because of it, or if it reports a limit.
 	undoes bool
+	// forLimit is true if it reports a limit.
+	forLimit bool
 	// waits is true while the coroutine waits. Decisions are then those of callbacks.
 	waits bool
 }
@@ -149,7 +151,7 @@ func endsWork(decision history.Body) bool {
 
 // panicForLimit panics in a way that never parks, because no deployment changes a limit.
 func (x *Execution) panicForLimit(v any) {
-	x.current.panic = runningPanic{goesOn: true, undoes: true}
+	x.current.panic = runningPanic{goesOn: true, undoes: true, forLimit: true}
 	panic(v)
 }
 

@@ -32,6 +32,11 @@ func (h *Handle) checkRoom(decision history.Body) {
 	h.x.panicForLimit(&tooLarge{reason})
 }
 
+// IsRefusing reports whether the panic of a refused start runs the deferred functions of the caller.
+func (h *Handle) IsRefusing() bool {
+	return h.MayDecide() && h.x.current.panic.forLimit && isPanicking()
+}
+
 // refusalOf returns why the code must not make the decision; "" if it may.
 func (x *Execution) refusalOf(decision history.Body) string {
 	switch b := decision.(type) {

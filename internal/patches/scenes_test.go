@@ -152,6 +152,10 @@ var scenes = map[string]scene{
 		first, err := oldruns.Select(o, yes.Receive(o), o.Timer(time.Hour))
 		return errors.Join(err, show(o, first))
 	}},
+	patches.RefusedCallEnds: {refusal: "too much", code: inSaga(func(o *reprise.Orchestration, saga *reprise.Saga) error {
+		saga.OnFailure(o, "booking", func(o *reprise.Orchestration) error { return errorOf(refund.Call(o, 1)) })
+		return errorOf(charge.Call(o, 1))
+	})},
 
 	patches.Edition: {marker: true, code: func(o *reprise.Orchestration) error {
 		return show(o, map[bool]int{true: 1, false: 2}[oldruns.HasOldRules(o)])

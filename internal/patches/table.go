@@ -33,6 +33,7 @@ const (
 	KnowsHTTPOutcome       = "reprise.outcome-of-all-http-requests"
 
 	SelectReportsCancellation = "reprise.select-reports-cancellation"
+	RefusedCallEnds           = "reprise.call-without-room-ends"
 )
 
 // The names of markers, or their beginnings.
@@ -100,6 +101,7 @@ var Table = map[string]Row{
 	KnowsHTTPOutcome:       {0, 2, "the end of a durable HTTP call hid that the server may have acted"},
 
 	SelectReportsCancellation: {8, 0, "Select returned the index of a canceled future as if that had won"},
+	RefusedCallEnds:           {8, 0, "a call for which the turn had no room never ended, so its saga undid nothing"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},
 	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
