@@ -82,7 +82,7 @@ func TestStartWithRolesAndEncryption(t *testing.T) {
 
 	b := browse(t, node.ConsoleURL()+"instances")
 	openForm := func(role string) {
-		b.click("input[name=token]")
+		eval[bool](b, "document.querySelector('input[name=token]').focus(), true") // autofocus may come after the first keys
 		b.press(tokens[role])
 		b.click("form[action='/sign-in'] button")
 		b.sees("#start", "Start")

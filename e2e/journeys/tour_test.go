@@ -43,7 +43,7 @@ func TestTour(t *testing.T) {
 	begin(s, transfer, "transfer-78", "bob", "critical section")
 	s.congest()
 	for _, view := range [][2]string{
-		{"instance", "instance?id=transfer-77&step=1&task=2&called=card.charge"}, {"waiting", "instance?id=transfer-78"}, {"failed", "instance?id=order-42"},
+		{"instance", "instance?id=transfer-77&step=1&task=3&called=card.charge"}, {"waiting", "instance?id=transfer-78"}, {"failed", "instance?id=order-42"},
 		{"history", "instance?id=order-42-parcel&view=history"}, {"rewind", "act?action=rewind&id=order-42"},
 		{"instances", "instances?open=order-42"}, {"filtered", "instances?waits-for=code"},
 		{"entities", "entities"}, {"entity", "entity?id=@account@bob"}, {"code", "code"},
@@ -58,15 +58,18 @@ func TestTour(t *testing.T) {
 	s.tourReleases(b)
 }
 
-// tourReleases shows a canary whose new field an old worker drops, and the earlier executions of a run.
+// tourReleases shows a canary with a call whose new field no worker knows, and the earlier executions of a run.
 func (s *shop) tourReleases(b *tab) {
 	type plain struct{ Cents int }
 	type reduced struct{ Cents, Discount int }
 	subscribe, collect := reprise.NewOrchestrator[int, none]("plan.subscribe"), reprise.NewActivity[reduced, none]("plan.collect")
+	cancel, credit := reprise.NewOrchestrator[int, none]("plan.cancel"), reprise.NewActivity[reduced, none]("plan.credit")
 	old, next := reprise.NewRegistry(), reprise.NewRegistry()
 	reprise.Bind(old, resize, runListen)
-	reprise.Bind(old, reprise.NewActivity[plain, none](collect.Name()), func(context.Context, plain) (none, error) { return none{}, nil })
+	reprise.Bind(old, reprise.NewActivity[plain, none](credit.Name()), func(context.Context, plain) (none, error) { return none{}, nil })
 	reprise.Bind(next, resize, runListen)
+	reprise.Bind(next, collect, func(context.Context, reduced) (none, error) { return none{}, nil })
+	reprise.Bind(next, cancel, func(o *reprise.Orchestration, month int) (none, error) { return credit.Call(o, reduced{900, month}) })
 	reprise.Bind(next, subscribe, func(o *reprise.Orchestration, month int) (none, error) {
 		if _, err := collect.Call(o, reduced{900, month}); err != nil {
 			return none{}, err
@@ -84,6 +87,7 @@ func (s *shop) tourReleases(b *tab) {
 	b.sees("#releases", "1.7", "1.8")
 	must(s.t, s.client.SetCanary(ctx, history.Canary{Release: "1.8", Percent: 10, AutoStop: true}))
 	begin(s, resize, "photo-1", 1, "approved")
+	begin(s, cancel, "plan-8", 1, "Discount")
 	begin(s, subscribe, "plan-9", 1, "approved")
 	must(s.t, client.Raise(ctx, s.client, "plan-9", reprise.NewEvent[none]("aproved"), none{}))
 	for range 3 {
@@ -93,13 +97,13 @@ func (s *shop) tourReleases(b *tab) {
 	b.admire("releases")
 	b.open(s.url(""))
 	b.sees("#troubles", "Discount")
-	b.admire("dropped")
+	b.admire("unknown-field")
 	var in client.Instance
 	eventually(s.t, "three executions are kept", func() (_ bool, err any) {
 		in, err = s.client.Status(ctx, "plan-9")
 		return len(in.Earlier) == 3, err
 	})
-	b.open(s.url("instance?id=plan-9&step=1&called=plan.collect&execution=" + string(in.Earlier[0].ID)))
+	b.open(s.url("instance?id=plan-9&step=1&task=1&called=plan.collect&execution=" + string(in.Earlier[0].ID)))
 	b.sees("#step-input", "Discount")
 	b.sees("#timeline", "untaken")
 	b.admire("earlier")
