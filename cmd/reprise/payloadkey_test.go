@@ -253,7 +253,12 @@ func TestNoSecretInFilesOrLogs(t *testing.T) {
 			shown += command(key, 0, "wait", "o1")
 			command(key, 0, "signal", "@safe@1", "put", "--data", `"panic"`)
 			shown += command(key, 0, "call", "@safe@1", "put", "--data", s.json("signal"))
-			shown += command(key, 1, "start", "crash", "--id", "c1", "--wait")
+			command(key, 0, "start", "crash", "--id", "c1")
+			for !strings.Contains(command(key, 0, "status", "c1"), "panicked") { // which parks it
+				time.Sleep(10 * time.Millisecond)
+			}
+			command(key, 0, "let-fail", "c1")
+			shown += command(key, 1, "wait", "c1")
 			command(key, 0, "schedule", "create", "yearly", "--cron", "0 0 1 1 *", "--start", "crash", "--input", s.json("schedule"))
 			read := func(key string) (all string) {
 				for _, args := range []string{"status o1", "status o1 -o json", "history o1", "history o1 --limit 99", "watch o1", "entity @safe@1", "schedule show yearly"} {
