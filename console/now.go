@@ -20,8 +20,8 @@ type now struct {
 	Total     int64
 	// GoWorkers says which are connected; empty if none is.
 	GoWorkers string
-	// Upgrading is set while the cluster has the format level of the previous release. That is no trouble.
-	Upgrading bool
+	// Upgrading is the notice of an upgrade that is not finished. That is no trouble.
+	Upgrading string
 	// OtherHubs have instances, while this task hub has none.
 	OtherHubs []client.TaskHub
 }
@@ -40,10 +40,10 @@ func newNow(overview history.Overview) now {
 }
 
 func loadNow(ctx context.Context, v *visit) (any, error) {
-	var upgrading bool
+	var upgrading string
 	var clusterErr error
 	var asking sync.WaitGroup // both calls wait for a node that hangs
-	asking.Go(func() { upgrading, clusterErr = isUpgrading(ctx, v.client) })
+	asking.Go(func() { upgrading, clusterErr = upgradeNotice(ctx, v.client) })
 	overview, err := v.client.Overview(ctx)
 	asking.Wait()
 	n := newNow(overview)
@@ -70,13 +70,13 @@ func loadNow(ctx context.Context, v *visit) (any, error) {
 	return n, err
 }
 
-// isUpgrading is [now].Upgrading. It is false for a visitor who may not describe the cluster.
-func isUpgrading(ctx context.Context, c *client.Client) (bool, error) {
-	cluster, err := c.Cluster(ctx)
+// upgradeNotice is [now].Upgrading. It is empty for a visitor who may not describe the cluster.
+func upgradeNotice(ctx context.Context, c *client.Client) (string, error) {
+	d, err := c.Cluster(ctx)
 	if errors.Is(err, client.ErrDenied) {
-		return false, nil
+		return "", nil
 	}
-	return err == nil && cluster.FormatLevel < history.NewestLevel, err
+	return fleet.UpgradeNotice(d.NextFormatLevel, d.UpgradeWaitsFor), err
 }
 
 // statusCounts returns all statuses, also those without instances, so that none moves on the page.

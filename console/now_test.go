@@ -4,6 +4,7 @@ package console_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -31,25 +32,28 @@ func TestNowShowsAPausedQueue(t *testing.T) {
 }
 
 func TestNowSaysThatAnUpgradeIsNotFinished(t *testing.T) {
-	for level, want := range map[int]bool{7: true, 8: false} {
-		config := cluster.Config{Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 1, FormatLevel: level, Logger: slog.New(slog.DiscardHandler)}
+	dir := t.TempDir()
+	for _, c := range []struct {
+		known  int           // by the program
+		after  time.Duration // negative: the level does not rise
+		notice bool
+	}{{7, -1, false}, {8, -1, true}, {8, 0, false}} {
+		config := cluster.Config{Name: "n1", DataDir: dir, APIAddr: "127.0.0.1:0", Partitions: 1, FormatLevel: c.known, UpgradeAfter: c.after, Logger: slog.New(slog.DiscardHandler)}
 		node, err := embedded.Start(t.Context(), config, reprise.NewRegistry())
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() {
-			if err := node.Stop(context.Background()); err != nil {
-				t.Error(err)
-			}
-		})
 		if err := node.Ready(t.Context()); err != nil {
-			t.Fatal(err)
+			t.Fatal(errors.Join(err, node.Stop(context.Background())))
 		}
 		s := &site{t, node.Client(), console.New(node.Client())}
 		w := s.ask("", nil)
 		s.expect(w, http.StatusOK, "Nothing needs you")
-		if got := strings.Contains(w.Body.String(), "runs follow the rules of release 0.6"); got != want {
-			t.Errorf("at level %d, the notice is shown: %t", level, got)
+		if got := strings.Contains(w.Body.String(), "rules of release 0.6"); got != c.notice {
+			t.Errorf("%+v: the notice is shown: %t", c, got)
+		}
+		if err := node.Stop(context.Background()); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // HasOldRules reports whether the run has the old rules for cancellations, blocks and messages. "reprise code" counts
-// such runs. It is false for each new run.
+// such runs. It is false for each run that this release begins.
 func HasOldRules(o *reprise.Orchestration) bool { return door.HasOldRules(o) }
 
 // Select is [reprise.Race], except in a run whose history has already gone on after a cancellation of such a wait. There

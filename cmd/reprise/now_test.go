@@ -51,7 +51,11 @@ func (leveled) Overview(context.Context, history.TaskHub) (history.Overview, err
 }
 
 func (b leveled) Describe(context.Context) (cluster.Description, error) {
-	return cluster.Description{FormatLevel: b.level}, b.err
+	d := cluster.Description{FormatLevel: b.level}
+	if b.level < cluster.FormatLevel {
+		d.NextFormatLevel = cluster.FormatLevel
+	}
+	return d, b.err
 }
 
 func TestNowSaysThatAnUpgradeIsNotFinished(t *testing.T) {

@@ -107,6 +107,9 @@ func Summary(workers []history.Worker) string {
 	if len(releases) > maxSummarized {
 		parts = append(parts, "and others")
 	}
+	if older := olderWorkers(workers); older != "" {
+		parts = append(parts, older)
+	}
 	return strings.Join(parts, "; ")
 }
 

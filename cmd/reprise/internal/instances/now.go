@@ -68,14 +68,11 @@ While an upgrade of the cluster is not finished, a notice says that.`,
 // upgradeNotice says what holds until an upgrade is finished. It is empty afterwards, and for a caller who may not
 // describe the cluster.
 func upgradeNotice(ctx context.Context, c *client.Client) string {
-	switch d, err := c.Cluster(ctx); {
-	case errors.Is(err, client.ErrDenied):
-	case err != nil: // the overview matters more
+	d, err := c.Cluster(ctx)
+	if err != nil && !errors.Is(err, client.ErrDenied) { // the overview matters more
 		return "Could not ask whether an upgrade is unfinished: " + err.Error()
-	case d.FormatLevel < history.NewestLevel:
-		return `The upgrade is not finished: runs follow the rules of release 0.6 with all its protections, and the cluster can still go back to it. "reprise cluster upgrade" finishes it.`
 	}
-	return ""
+	return fleet.UpgradeNotice(d.NextFormatLevel, d.UpgradeWaitsFor)
 }
 
 // overviewJSON has filters as flags, and no nulls.

@@ -227,6 +227,10 @@ func printEvent(p *cli.Program, position int, e history.Event) error {
 			line("-", *s.Outcome, before+history.Describe(*s.Outcome))
 		}
 	}
-	line(fmt.Sprint(position), e, history.Describe(e)+cli.Suffix(" undone=", string(note.Undone))+cli.Suffix(" ", rewindways.Choices("", note.Guard)))
+	text := history.Describe(e)
+	if history.EditionOf(e.Body) > 0 { // it is stored as a patch, but the user has written none
+		text = fmt.Sprintf("#%d RulesRecorded", e.ID)
+	}
+	line(fmt.Sprint(position), e, text+cli.Suffix(" undone=", string(note.Undone))+cli.Suffix(" ", rewindways.Choices("", note.Guard)))
 	return err
 }
