@@ -48,12 +48,12 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	o = c.run(t, "history", "order-42")
-	for _, event := range []string{`ExecutionStarted "hello"`, `#0 TaskScheduled "hello.greet"`, `TaskCompleted of=#0`, `ExecutionCompleted Completed`} {
+	for _, event := range []string{`ExecutionStarted "hello"`, `#1 TaskScheduled "hello.greet"`, `TaskCompleted of=#1`, `ExecutionCompleted Completed`} {
 		if o.code != 0 || !strings.Contains(o.stdout, event) {
 			t.Errorf("history has no %q (exit code %d):\n%s", event, o.code, o.stdout)
 		}
 	}
-	if events := ask[[]struct{ Type string }](t, c, "history", "order-42"); len(events) != 6 || events[5].Type != "ExecutionCompleted" {
+	if events := ask[[]struct{ Type string }](t, c, "history", "order-42"); len(events) != 7 || events[6].Type != "ExecutionCompleted" {
 		t.Errorf("history as JSON: %+v", events)
 	}
 	if o := c.run(t, "watch", "order-42"); o.code != 0 || !regexp.MustCompile(`^\d{4}-\S+ \S+  Completed  output \["Hello, Tokyo!"\]\n$`).MatchString(o.stdout) {
@@ -113,7 +113,7 @@ func TestCommands(t *testing.T) {
 		}
 		c.run(t, "start", "hello", "--id", "idle").want(t, 5, "", "idle", "Terminated", "--replace Terminated")
 		c.run(t, "start", "hello", "--id", "idle", "--replace", "ended", "--input", "[]", "--wait").want(t, 0, "[]\n")
-		c.run(t, "start", "hello", "--id", "idle", "--use-existing", "--input", `["Rome"]`, "--wait").want(t, 0, "[]\n")
+		c.run(t, "start", "hello", "--id", "idle", "--once", "--input", `["Rome"]`, "--wait").want(t, 0, "[]\n")
 	})
 	t.Run("not found", func(t *testing.T) {
 		for _, name := range []string{"status", "history", "wait", "watch", "terminate"} {

@@ -209,7 +209,7 @@ func start(t *testing.T, mock *model.Mock) *service {
 	provider.Start()
 	t.Cleanup(provider.Close)
 	llm := model.Client{URL: provider.URL, HTTP: &http.Client{Transport: &http.Transport{DialContext: network.dial}}}
-	s.client = reprisetest.Start(t, register(llm, &s.shop), reprisetest.Retention(7*24*time.Hour)).Client()
+	s.client = reprisetest.Start(t, register(llm, &s.shop)).Client()
 	return s
 }
 

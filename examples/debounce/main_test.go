@@ -89,7 +89,7 @@ func TestWhenABatchGoes(t *testing.T) {
 					time.Sleep(10 * time.Second) // simulated work
 					return nil
 				})
-				inbox := reprisetest.Start(t, r, reprisetest.Retention(7*24*time.Hour)).Client()
+				inbox := reprisetest.Start(t, r).Client()
 				began = time.Now()
 				refused := ""
 				for _, item := range strings.Split(c.items, "") {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -47,11 +46,7 @@ func (f *filler) addCanceledCalls(batch string) {
 	f.reaches(stopped, history.Terminated)
 
 	if batch == olddata.Logged {
-		id := f.cue(f.slowStory(batch, "grace")) // not among the facts: its wait ends with the process
-		must(olddata.Until(f.ctx, func() (bool, error) {
-			in, err := olddata.Describe(f.ctx, f.client, id)
-			return slices.ContainsFunc(in.Events, func(e olddata.HistoryEvent) bool { return e.Kind == int(history.KindTaskCancelRequested) }), err
-		}))
+		f.awaitsCanceledCall(f.cue(f.slowStory(batch, "grace"))) // not among the facts: its wait ends with the process
 	}
 }
 

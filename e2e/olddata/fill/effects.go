@@ -63,7 +63,7 @@ func (f *filler) addLocalKey(batch string) {
 func (f *filler) addSagas(batch string) {
 	f.shop.Declines.Store(true)
 	f.awaits(f.run(batch+"-booked", olddata.Booking, "reserve ship"), "approval")
-	f.awaitsTask(f.run(batch+"-undoing", olddata.Booking, "reserve wrap ship charge"), 5)
+	f.awaitsTask(f.run(batch+"-undoing", olddata.Booking, "reserve wrap ship charge"), 6)
 	f.reaches(f.run(batch+"-undone", olddata.Booking, "reserve charge"), history.Failed)
 	redone := f.run(batch+"-redone", olddata.Booking, "reserve charge")
 	f.reaches(redone, history.Failed)
@@ -73,9 +73,9 @@ func (f *filler) addSagas(batch string) {
 
 	if batch == olddata.Logged {
 		stubborn := f.run(batch+"-stubborn", olddata.Booking, "reserve stubborn")
-		f.awaitsTask(stubborn, 1)
+		f.awaitsTask(stubborn, 2)
 		must(client.Cancel(f.ctx, f.client, stubborn))
-		f.awaits(stubborn, "to return")
+		f.awaitsCanceledCall(stubborn)
 		delete(f.facts.Instances, stubborn) // its wait ends with the process
 	}
 }
@@ -134,7 +134,15 @@ func waitsFor(in client.Instance, word string) bool {
 	return slices.ContainsFunc(in.Waiting, func(w string) bool { return strings.Contains(w, word) })
 }
 
-// awaitsTask returns when the activity with a number runs.
+// awaitsCanceledCall returns when a run has canceled an activity.
+func (f *filler) awaitsCanceledCall(id history.InstanceID) {
+	must(olddata.Until(f.ctx, func() (bool, error) {
+		in, err := olddata.Describe(f.ctx, f.client, id)
+		return slices.ContainsFunc(in.Events, func(e olddata.HistoryEvent) bool { return e.Kind == int(history.KindTaskCancelRequested) }), err
+	}))
+}
+
+// awaitsTask returns when the activity with a number runs. The record of the rules has the number 0.
 func (f *filler) awaitsTask(id history.InstanceID, task int32) {
 	f.until(id, func(in client.Instance) bool {
 		return len(in.Causes) == 1 && in.Causes[0].State == history.ActivityRunning && *in.Causes[0].Task == task

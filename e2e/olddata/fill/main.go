@@ -22,7 +22,7 @@ import (
 const (
 	partitions = 2
 	// snapshotBytes is more than a batch writes to a log.
-	snapshotBytes = 256 << 10
+	snapshotBytes = 512 << 10
 )
 
 // filler makes the contents of one cluster.
