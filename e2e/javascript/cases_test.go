@@ -88,6 +88,8 @@ func operate(c *testcluster.Cluster, w http.ResponseWriter, r *http.Request) err
 			guard = guard.With(history.Decision{Choice: history.Choice(choice), Step: steps[0]})
 		}
 		return api.RewindWith(ctx, id, client.RewindOptions{Guard: guard})
+	case "allow-repeats":
+		return api.RewindWith(ctx, id, client.RewindOptions{Undone: history.Undone("").AllowRepeats()})
 	case "plan":
 		preview, err := api.Preview(ctx, id, client.Change{Action: history.Rewind, Guard: &history.Guard{}})
 		if err != nil {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { RetryPolicy, whenAll } from "@microsoft/durabletask-js";
 import { counter } from "../code.js";
-import { Code } from "../hub.js";
+import { Code, control, until } from "../hub.js";
 
 // It ends in half an emoji, which the SDK sends as three bytes that are not UTF-8.
 const cut = "Zoë 😀".slice(0, 5);
@@ -63,7 +63,7 @@ export const cases = {
     await hub.entity(counter("b"), 1);
   },
 
-  async "data: a rewind repeats a call whose ID the code has repaired"(hub) {
+  async "data: after a decision, a rewind repeats a call whose ID the code has repaired"(hub) {
     let instanceId = "orders/1";
     await hub.worker({
       async *main(ctx) {
@@ -74,6 +74,8 @@ export const cases = {
     await hub.ended(id, "FAILED");
     instanceId = "orders-1";
     await hub.client.rewindInstance(id, "repaired");
+    await until(async () => /--ignore doubles/.test(await control(`why/${hub.name}/${id}`)));
+    await control(`rewind/${hub.name}/${id}?ignore=doubles`);
     assert.equal(await hub.result(id), 4);
   },
 

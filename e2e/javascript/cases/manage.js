@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { RetryPolicy, terminateOptions, whenAll } from "@microsoft/durabletask-js";
 import { counter } from "../code.js";
-import { Code, range, until } from "../hub.js";
+import { Code, control, range, until } from "../hub.js";
 import { message } from "../protocol.js";
 
 const executionOf = async (hub, instanceId) => (await hub.call("getInstance", { instanceId })).orchestrationstate.executionid.value;
@@ -214,10 +214,11 @@ export const cases = {
     assert.deepEqual([await hub.result("parent"), await hub.result("child")], [8, 8]);
   },
 
-  async "rewind starts a purged child again"(hub) {
+  async "rewind starts a purged child again only if repeats are allowed"(hub) {
     await failedChild(hub);
     assert.equal((await hub.client.purgeOrchestration("child")).deletedInstanceCount, 1);
-    await hub.client.rewindInstance("parent", "repaired");
+    await assert.rejects(hub.client.rewindInstance("parent", "repaired"), /"child" does not exist.*--allow-repeats/);
+    await control(`allow-repeats/${hub.name}/parent`);
     assert.equal(await hub.result("parent"), 8);
   },
 

@@ -1,7 +1,7 @@
 // Steps of an orchestration: history, results, activities, children and timers.
 import assert from "node:assert/strict";
 import { RetryPolicy, whenAll, whenAny } from "@microsoft/durabletask-js";
-import { range, Status, until } from "../hub.js";
+import { control, range, Status, until } from "../hub.js";
 import { complete, createChild, createTimer, kinds, message, scheduleTask, text } from "../protocol.js";
 
 const retry = new RetryPolicy({ maxNumberOfAttempts: 3, firstRetryIntervalInMilliseconds: 10 });
@@ -147,9 +147,10 @@ export const cases = {
     await hub.complete(await stream.next("activityrequest"), { failureDetails });
     const child = await stream.next();
     const mark = hub.losesAnswers ? "reprise.outcome=unknown\n" : ""; // the lost attempt may have acted
-    assert.deepEqual(child.neweventsList[1].taskfailed.failuredetails, { ...want, stacktrace: { value: mark + "at line 1" } });
+    const marked = { ...want, stacktrace: { value: mark + "at line 1" } };
+    assert.deepEqual(child.neweventsList[1].taskfailed.failuredetails, marked);
     await hub.answer(child, [complete(1, { orchestrationStatus: Status.FAILED, failureDetails })]);
-    assert.deepEqual((await stream.next()).neweventsList[1].suborchestrationinstancefailed.failuredetails, want);
+    assert.deepEqual((await stream.next()).neweventsList[1].suborchestrationinstancefailed.failuredetails, marked);
     assert.deepEqual((await hub.call("getInstance", { instanceId: "c", getInputsAndOutputs: true })).orchestrationstate.failuredetails, want);
   },
 
@@ -158,13 +159,16 @@ export const cases = {
     assert.match((await hub.ended(await hub.start("missing"), "FAILED")).failureDetails.message, /missing/);
   },
 
-  async "a worker fails an orchestration whose code has changed"(hub) {
+  async "an orchestration whose code has changed is parked, until an operator lets it fail"(hub) {
     await hub.worker({
       async *main(ctx) {
         yield ctx.callActivity(ctx.isReplaying ? "same" : "double", 1);
       },
     });
-    assert.match((await hub.ended(await hub.start("main"), "FAILED")).failureDetails.errorType, /NonDeterminism/);
+    const id = await hub.start("main");
+    await until(async () => /does not fit the history/.test(await control(`why/${hub.name}/${id}`)));
+    await control(`let-fail/${hub.name}/${id}`);
+    assert.match((await hub.ended(id, "FAILED")).failureDetails.errorType, /NonDeterminism/);
   },
 
   async "an activity gets its version and tags"(hub) {
