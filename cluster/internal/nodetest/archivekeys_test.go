@@ -14,9 +14,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -26,19 +24,10 @@ func TestEncryptedArchive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.release(layout.RolloutLevel - 1)
-		w.start("a", 1)
+		a := w.start("a", 1)
 		w.ready()
 		set := func(dir, keys string) error {
 			return w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: dir, EncryptTo: keys})
-		}
-		if err := set(t.TempDir(), key.Recipient().String()); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("while a node may write plain files: %v", err)
-		}
-		w.upgrade("a", layout.RolloutLevel)
-		a := w.nodes["a"]
-		if _, err := a.UpgradeCluster(t.Context()); err != nil {
-			t.Fatal(err)
 		}
 		for _, wrong := range []string{" ", "age1", key.String()} {
 			if err := set(t.TempDir(), wrong); !errors.Is(err, leader.ErrInvalid) {

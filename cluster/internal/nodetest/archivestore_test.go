@@ -20,7 +20,6 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/pieces"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -117,17 +116,9 @@ func TestArchiveInStore(t *testing.T) {
 
 func TestArchiveInStoreIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.release(layout.EffectsLevel - 1)
 		w.start("a", 1)
 		w.ready()
 		settings := &history.HubSettings{Archive: "s3://box"}
-		if err := w.nodes["a"].SetTaskHub(t.Context(), "", settings); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("while a node may take it for a directory: %v", err)
-		}
-		w.upgrade("a", layout.EffectsLevel)
-		if _, err := w.nodes["a"].UpgradeCluster(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 		if err := w.nodes["a"].SetTaskHub(t.Context(), "", settings); !errors.Is(err, leader.ErrInvalid) || !strings.Contains(err.Error(), "OpenArchive") {
 			t.Errorf("on a node without stores: %v", err)
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -18,7 +17,6 @@ func TestWhyNamesTheReleaseForWhichACallWaits(t *testing.T) {
 		w.start("a", 1)
 		w.ready()
 		s := newCashier(w)
-		s.more = []reprise.RegistryOption{reprise.Recommended()}
 		s.deploy("1", "a", 4).stop()
 		s.deploy("2", "a", 4).stop()
 		caller := s.deploy("2", "a", 4, s.bindCheckout)

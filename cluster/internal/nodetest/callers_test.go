@@ -41,7 +41,6 @@ type cashier struct {
 	codec  reprise.Codec
 	option reprise.ActivityOption
 	broken string // the release whose charges fail
-	more   []reprise.RegistryOption
 	orders []leader.InstanceRef
 
 	mu     sync.Mutex     // guards ledger
@@ -98,7 +97,7 @@ func (s *cashier) bindCheckout(r *reprise.Registry, release string) {
 // deploy starts a worker of a release with so many slots. Without a part, it binds all.
 func (s *cashier) deploy(release, node string, slots int, parts ...func(*reprise.Registry, string)) *testGoWorker {
 	s.t.Helper()
-	r := reprise.NewRegistry(append(s.more, reprise.WithCodec(s.codec), reprise.WithLogger(slog.New(slog.DiscardHandler)))...)
+	r := reprise.NewRegistry(reprise.WithCodec(s.codec), reprise.WithLogger(slog.New(slog.DiscardHandler)))
 	if parts == nil {
 		parts = append(parts, s.bindCharge, s.bindCheckout)
 	}
@@ -269,29 +268,6 @@ func TestChargesOfACanaryStayWithIt(t *testing.T) {
 	})
 }
 
-func TestCallsOfAStoppedReleaseMoveOnAndTheirLossIsShown(t *testing.T) {
-	_, encrypted := keyFiles(t)
-	for _, codec := range []reprise.Codec{reprise.JSON, encrypted} {
-		cashierBubble(t, func(t *testing.T, s *cashier) {
-			s.codec = codec
-			s.deploy("1", "b", 64)
-			second := s.deploy("2", "c", 1)
-			s.order(40, "checkout")
-			pass(time.Second / 2)
-			began := time.Now()
-			second.stop()
-			lost := s.wantLedger("1>1", "2>2", "2>1 in full")["2>1 in full"]
-			if took := time.Since(began); took > 5*time.Minute+5*time.Second {
-				t.Errorf("the orders ended after %v", took)
-			}
-			found := s.dropped()
-			if len(found) != 1 || found[0].Count != int64(lost) || !strings.Contains(found[0].Detail, `Release 1 does not know the field "Discount"`) {
-				t.Errorf("after %d losses the overview has %+v", lost, found)
-			}
-		})
-	}
-}
-
 func TestNoDiscountIsLostByAPlannedRestart(t *testing.T) {
 	cashierBubble(t, func(t *testing.T, s *cashier) {
 		s.deploy("1", "b", 64)
@@ -305,19 +281,36 @@ func TestNoDiscountIsLostByAPlannedRestart(t *testing.T) {
 	})
 }
 
-func TestCallsDoNotWaitForeverForAKilledRelease(t *testing.T) {
-	cashierBubble(t, func(t *testing.T, s *cashier) {
-		s.deploy("1", "b", 64)
-		second := s.deploy("2", "c", 1)
-		s.order(30, "checkout")
-		pass(time.Second / 2)
-		second.moveTo(nil)
-		s.wantLedger("1>1", "2>2", "2>1 in full")
-	})
+func TestCallsWaitForAReleaseThatKnowsTheirInput(t *testing.T) {
+	_, encrypted := keyFiles(t)
+	for name, c := range map[string]struct {
+		codec reprise.Codec
+		kill  bool
+	}{"stopped": {reprise.JSON, false}, "encrypted": {encrypted, false}, "killed": {reprise.JSON, true}} {
+		t.Run(name, func(t *testing.T) {
+			cashierBubble(t, func(t *testing.T, s *cashier) {
+				s.codec = c.codec
+				s.deploy("1", "b", 64)
+				second := s.deploy("2", "c", 1)
+				s.order(40, "checkout")
+				if pass(time.Second / 2); c.kill {
+					second.moveTo(nil)
+				} else {
+					second.stop()
+				}
+				pass(6 * time.Minute)
+				s.deploy("2", "a", 64)
+				s.wantLedger("1>1", "2>2")
+				if found := s.dropped(); len(found) > 0 {
+					t.Errorf("the overview has %+v", found)
+				}
+			})
+		})
+	}
 }
 
 // Release 2 restarts once, and is then rolled back while its children sleep.
-func TestChildrenWaitForTheirReleaseAndTheirLossIsShown(t *testing.T) {
+func TestChildrenWaitForTheirRelease(t *testing.T) {
 	cashierBubble(t, func(t *testing.T, s *cashier) {
 		bindChild := func(r *reprise.Registry, release string) {
 			if release == "1" {
@@ -350,9 +343,11 @@ func TestChildrenWaitForTheirReleaseAndTheirLossIsShown(t *testing.T) {
 		s.crash("b")
 		s.start("b", 3)
 		pass(10 * time.Second)
-		if found := s.dropped(); len(found) != 1 || found[0].Count != 3 || found[0].Name != "bill" || !strings.Contains(found[0].Detail, `"Discount"`) {
+		if found := s.dropped(); len(found) > 0 {
 			t.Errorf("after a rollback the overview has %+v", found)
 		}
+		s.deploy("2", "c", 1, bindChild, s.bindCharge)
+		s.wantLedger("2>2")
 	})
 }
 

@@ -52,7 +52,7 @@ func (s *shop) ranOn(ref leader.InstanceRef) string {
 
 // release starts a worker. bug runs at the start of each sale.
 func (s *shop) release(name, node string, bug func(history.InstanceID) error) *testGoWorker {
-	r := reprise.NewRegistry(reprise.ParkOnPanic())
+	r := reprise.NewRegistry()
 	reprise.Bind(r, sale, func(o *reprise.Orchestration, mode string) (string, error) {
 		//reprisevet:ignore the test notes where the code runs
 		s.note(o.InstanceID(), name)
@@ -240,7 +240,7 @@ func TestRunsStayWithTheirRelease(t *testing.T) {
 		s.ready()
 		s.pay(on["v2"][1:]...)
 		settleWork()
-		s.whySays(on["v2"][1], "the workers of its release to connect again")
+		s.whySays(on["v2"][1], "it belongs to release v2")
 		canary.moveTo(s.nodes["n2"])
 		s.wantOutcome("v2 v1", on["v2"][1:]...)
 		s.pay(on["v1"][1:]...)
@@ -259,7 +259,7 @@ func TestRunsStayWithTheirRelease(t *testing.T) {
 		last := s.sales("last", "waits", 1)
 		settleWork()
 
-		// When a release is gone, its runs move. Those from before the canary wait for its end.
+		// When a release is gone, its runs move, except to the canary. Those of the canary wait for a decision.
 		old.stop()
 		s.pay(earlier...)
 		time.Sleep(time.Minute)
@@ -269,6 +269,9 @@ func TestRunsStayWithTheirRelease(t *testing.T) {
 		s.wantOutcome("v3 v3", earlier...)
 		canary.stop()
 		s.pay(last...)
+		settleWork()
+		s.whySays(last[0], "it belongs to release v2")
+		s.moveRuns("v2")
 		s.wantOutcome("v3 v3", last...)
 	})
 }

@@ -19,8 +19,8 @@ import (
 )
 
 // taxing starts a release that charges 1200 once the bank is up. In v1 the activity adds the tax, in v2 the orchestrator.
-func (s *shop) taxing(name string, edition int, bankIsUp *atomic.Bool) *testGoWorker {
-	r := reprise.NewRegistry(reprise.Edition(edition))
+func (s *shop) taxing(name string, rules rules, bankIsUp *atomic.Bool) *testGoWorker {
+	r := reprise.NewRegistry(rules.options()...)
 	net, percent := 1000, 120
 	if name == "v2" {
 		net, percent = 1200, 100
@@ -50,13 +50,13 @@ func (s *shop) taxing(name string, edition int, bankIsUp *atomic.Bool) *testGoWo
 }
 
 // forkAfterFirstTurn forks a run through a node, at its first call.
-func (s *shop) forkAfterFirstTurn(ref leader.InstanceRef, via string, edition int) leader.InstanceRef {
+func (s *shop) forkAfterFirstTurn(ref leader.InstanceRef, via string, rules rules) leader.InstanceRef {
 	s.t.Helper()
 	fork := leader.InstanceRef{Hub: ref.Hub, ID: ref.ID + history.InstanceID(via)}
 	req := cluster.ForkRequest{Instance: ref, Event: 5, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%.16x", sha256.Sum256([]byte(fork.ID))))}
 	req.Undone = req.Undone.AllowRepeats()
-	if edition == 2 {
-		req.Event++ // the record of the edition
+	if rules == newRules {
+		req.Event++ // the record of its rules
 	}
 	if _, err := s.nodes[via].Fork(s.within(time.Minute), req); err != nil {
 		s.t.Fatal(err)
@@ -74,11 +74,11 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		s.taxing("v2", 2, &bankIsUp)
+		s.taxing("v2", newRules, &bankIsUp)
 		all := s.sales("before the canary", "retries", 3)
 		settleWork()
 		s.canary("v2", 100, false)
-		s.taxing("v1", 2, &bankIsUp)
+		s.taxing("v1", newRules, &bankIsUp)
 		all = append(all, s.sales("retried", "retries", 3)...)
 		both := func(way string) []leader.InstanceRef {
 			return append(s.sales(way, "", 1), s.sales(way+" parent", "child", 1)...)
@@ -100,7 +100,7 @@ func TestARepeatedCallStaysWithTheCanary(t *testing.T) {
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: rewound[i]}))
 			check(n.Rewind(s.within(time.Minute), leader.RewindRequest{Instance: guarded[i], Guard: &history.Guard{}}))
 			for via := range s.nodes { // only one of them leads the original
-				all = append(all, s.forkAfterFirstTurn(ref, via, 2))
+				all = append(all, s.forkAfterFirstTurn(ref, via, newRules))
 			}
 			all = append(all, rewound[i], guarded[i])
 		}

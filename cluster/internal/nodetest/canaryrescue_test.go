@@ -20,7 +20,7 @@ type (
 
 // booking starts a release whose loans book an entry, and then wait for "pay".
 func booking[Entry any](s *shop, name, step string, entry Entry, fault error) *testGoWorker {
-	r, book := reprise.NewRegistry(reprise.Edition(2)), reprise.NewActivity[Entry, int](step)
+	r, book := reprise.NewRegistry(), reprise.NewActivity[Entry, int](step)
 	reprise.Bind(r, book, func(context.Context, Entry) (int, error) { return 0, fault })
 	reprise.Bind(r, reprise.NewOrchestrator[plainLoan, string]("loan"), func(o *reprise.Orchestration, _ plainLoan) (string, error) {
 		if _, err := book.Call(o, entry, byPolicy...); err != nil {

@@ -66,7 +66,7 @@ func TestABrokenNewOrchestratorStopsTheCanary(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.release("v1", "n1", nil)
 		s.canary("v2", 10, true)
-		r := reprise.NewRegistry(reprise.ParkOnPanic())
+		r := reprise.NewRegistry()
 		reprise.Bind(r, reprise.NewOrchestrator[int, int]("gift"), func(*reprise.Orchestration, int) (int, error) { panic("broken") })
 		bad := s.goWorker("v2", "n2", r, func(c *goworker.Config) { c.Program = "v2" })
 		time.Sleep(time.Minute) // until then, a new node expects other releases with the name
@@ -166,7 +166,7 @@ func TestWorkersWithOnlyActivitiesGetTheCallsOfTheirRelease(t *testing.T) {
 
 // lending starts a release whose loans continue as new each minute, with the state next.
 func lending[State any](s *shop, name string, next State) *testGoWorker {
-	r, loan := reprise.NewRegistry(reprise.Edition(2)), reprise.NewOrchestrator[State, string]("loan")
+	r, loan := reprise.NewRegistry(), reprise.NewOrchestrator[State, string]("loan")
 	reprise.Bind(r, loan, func(o *reprise.Orchestration, _ State) (string, error) {
 		if _, err := reprise.WithTimeout(o, time.Minute, salePay.Receive(o)); !errors.Is(err, reprise.ErrTimeout) {
 			return name, err

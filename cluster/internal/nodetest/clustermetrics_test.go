@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -64,25 +63,16 @@ func TestLastBackupSurvivesNodes(t *testing.T) {
 	})
 }
 
-// An older leader records nothing, and that is no error. A newer one does not wait for the format level.
-func TestLastBackupDuringUpgrade(t *testing.T) {
+func TestLastBackupIsRecorded(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		record := func() cluster.Description {
-			d := w.eventually(w.nodes["a"], "the system group has a leader", func(d cluster.Description) bool { return d.Partitions[0].Leader != "" })
-			if err := w.nodes["a"].RecordBackup(w.within(time.Minute), d.ClusterID); err != nil {
-				t.Fatal(err)
-			}
-			return w.eventually(w.nodes["a"], "the node answers", func(cluster.Description) bool { return true })
-		}
-		w.release(layout.RolloutLevel - 1)
-		w.start("a", 1)
+		a := w.start("a", 1)
 		w.ready()
-		if d := record(); !d.LastBackup.IsZero() {
-			t.Errorf("an older leader recorded %v", d.LastBackup)
+		d := w.eventually(a, "the system group has a leader", func(d cluster.Description) bool { return d.Partitions[0].Leader != "" })
+		if err := a.RecordBackup(w.within(time.Minute), d.ClusterID); err != nil {
+			t.Fatal(err)
 		}
-		w.upgrade("a", layout.RolloutLevel)
-		if d := record(); d.LastBackup.IsZero() || d.FormatLevel != layout.RolloutLevel-1 {
-			t.Errorf("recorded %v at level %d", d.LastBackup, d.FormatLevel)
+		if after, err := a.Describe(w.within(time.Minute)); err != nil || !d.LastBackup.IsZero() || after.LastBackup.IsZero() {
+			t.Errorf("the last backup went from %v to %v: %v", d.LastBackup, after.LastBackup, err)
 		}
 	})
 }

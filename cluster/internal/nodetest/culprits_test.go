@@ -299,7 +299,8 @@ func TestCulpritOnWorkers(t *testing.T) {
 		}
 		innocent := []leader.InstanceRef{start("slow1"), start("slow2"), start("slow3")}
 		culprit := start("bad")
-		s.passUntil(2*time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
+		// Each worker that has died gets 30 seconds to answer.
+		s.passUntil(4*time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
 		s.complete(45*time.Second, innocent...)
 		if n := deaths.Load(); n > 5 {
 			t.Errorf("%d workers have died", n)

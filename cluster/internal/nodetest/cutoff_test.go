@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 // cutOff lets a node run on, while the others neither reach it nor see it as a member.
@@ -103,7 +104,7 @@ func TestUndoWaitsForAHostThatIsCutOff(t *testing.T) {
 }
 
 // The node is lost before the time limit cancels the step, or after that.
-func TestCallOfEdition2WaitsForANodeThatIsCutOff(t *testing.T) {
+func TestCallWaitsForANodeThatIsCutOff(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit  time.Duration
 		option reprise.ActivityOption
@@ -116,7 +117,7 @@ func TestCallOfEdition2WaitsForANodeThatIsCutOff(t *testing.T) {
 			var book ledger
 			var began atomic.Bool
 			charge := reprise.NewActivity[int, int]("charge-card", reprise.OnNodes("node=c"), c.option)
-			w.configure, w.options = labelByName, []reprise.RegistryOption{reprise.Edition(2)}
+			w.configure = labelByName
 			w.bind = func(r *reprise.Registry, _ string) {
 				reprise.Bind(r, charge, slowFirstCharge(&book, &began, 10*time.Second))
 				reprise.Bind(r, reprise.NewOrchestrator[int, bool]("job"), func(o *reprise.Orchestration, _ int) (bool, error) {
@@ -166,24 +167,33 @@ func TestQueueWaitsForANodeThatIsCutOff(t *testing.T) {
 	})
 }
 
-// bindLateCleanup binds "cleanup", which sleeps, makes a call that fails, and returns how long its grace took.
+// bindLateCleanup binds "cleanup", which sleeps, makes a call that fails, and returns how long the call and its grace
+// of a minute took.
 func bindLateCleanup(r *reprise.Registry, step reprise.Activity[int, int]) {
 	reprise.Bind(r, reprise.NewOrchestrator[time.Duration, string]("cleanup"), func(o *reprise.Orchestration, sleep time.Duration) (string, error) {
 		if err := o.Sleep(sleep); err != nil {
 			return "", err
 		}
-		f := step.Start(o, 0)
+		began, f := o.Now(), step.Start(o, 0)
 		if _, err := f.Await(o); err == nil {
 			return "", errors.New("the step has succeeded")
 		}
-		failed := o.Now()
-		reprise.AwaitEnd(o, time.Minute, f)
-		return o.Now().Sub(failed).Round(10 * time.Second).String(), nil
+		oldruns.AwaitEnd(o, time.Minute, f)
+		return o.Now().Sub(began).Round(10 * time.Second).String(), nil
+	})
+}
+
+func withGraceOfAMinute(t *testing.T, f func(*testing.T, *testCluster)) {
+	underEachRules(t, func(t *testing.T, rules rules) {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.options = append(rules.options(), reprise.WithGrace(time.Minute))
+			f(t, w)
+		})
 	})
 }
 
 func TestSilentNodeDelaysNoLaterStep(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
+	withGraceOfAMinute(t, func(t *testing.T, w *testCluster) {
 		step := reprise.NewActivity[int, int]("step", reprise.Timeout(time.Second))
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindLateCleanup(r, step)
@@ -193,13 +203,13 @@ func TestSilentNodeDelaysNoLaterStep(t *testing.T) {
 		ref := w.launch(w.nodes["a"], startOf("cleanup", w.idLedBy("a", "x"), 40*time.Second))
 		defer w.cutOff("c")()
 		if got := string(w.end("a", ref).Output); got != `"0s"` {
-			t.Errorf("the grace took %s", got)
+			t.Errorf("the step took %s", got)
 		}
 	})
 }
 
 func TestGraceGoesOnForALostWorkerOfAnotherSDK(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
+	withGraceOfAMinute(t, func(t *testing.T, w *testCluster) {
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindLateCleanup(r, reprise.NewActivity[int, int]("step", reprise.AtMostOnce()))
 		}
@@ -209,15 +219,15 @@ func TestGraceGoesOnForALostWorkerOfAnotherSDK(t *testing.T) {
 		ref := w.launch(w.nodes["a"], startOf("cleanup", w.idLedBy("a", "x"), 0))
 		p.next()
 		cut()
-		if got := string(w.end("a", ref).Output); got != `"1m0s"` {
-			t.Errorf("the grace took %s", got)
+		if got := string(w.end("a", ref).Output); got != `"1m30s"` { // the worker has 30 seconds to answer
+			t.Errorf("the step took %s", got)
 		}
 	})
 }
 
 // Only the last process of the node has seen the worker go. A step that begins later is not delayed.
 func TestGraceGoesOnForAWorkerThatWasLostBeforeARestart(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
+	withGraceOfAMinute(t, func(t *testing.T, w *testCluster) {
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindLateCleanup(r, reprise.NewActivity[int, int]("step", reprise.ScheduleToClose(2*time.Minute)))
 		}
@@ -231,15 +241,15 @@ func TestGraceGoesOnForAWorkerThatWasLostBeforeARestart(t *testing.T) {
 		w.crash("a")
 		w.start("a", 1)
 		w.ready()
-		if got := string(w.end("a", ref).Output); got != `"1m0s"` {
-			t.Errorf("the grace took %s", got)
+		if got := string(w.end("a", ref).Output); got != `"3m0s"` {
+			t.Errorf("the step took %s", got)
 		}
 		p, ref = w.puppet("a", workers.Hello{}), w.launch(w.nodes["a"], startOf("cleanup", "late", 0))
 		it := p.next()
 		pass(2*time.Minute + time.Second)
 		p.finish(it, "1")
-		if got := string(w.end("a", ref).Output); got != `"0s"` {
-			t.Errorf("the grace of a later step took %s", got)
+		if got := string(w.end("a", ref).Output); got != `"2m0s"` {
+			t.Errorf("a later step took %s", got)
 		}
 	})
 }

@@ -142,9 +142,7 @@ func TestAWorkerOfAnotherSDKStandsAtBreakpoints(t *testing.T) {
 
 func TestTheNextWorkerOfAnotherSDKGoesOnSoon(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		if err := w.startAlone(true).SetTaskHub(t.Context(), "", &history.HubSettings{Edition: 2}); err != nil {
-			t.Fatal(err)
-		}
+		w.startAlone(true)
 		killed := w.puppet("n1", workers.Hello{})
 		w.submit(startOf("script", "a", 0))
 		killed.decide(killed.next(), taskAction(1, "slow", ""))
@@ -195,9 +193,7 @@ func TestADevNodeIsNeverPartOfACluster(t *testing.T) {
 	}
 	for _, dev := range []bool{true, false} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			if hub, err := w.startAlone(dev).TaskHub(t.Context(), "orders"); err != nil || hub.Settings.ParkNondeterministic != dev {
-				t.Errorf("with dev=%v, a task hub has %+v, %v", dev, hub.Settings, err)
-			}
+			w.startAlone(dev)
 			w.crash("n1")
 			w.configure = func(c *cluster.Config) { c.Dev, c.APIAddr, c.Name = !dev, "", "other" }
 			if _, err := w.tryStart("n1", 1); !errors.Is(err, cluster.ErrConfig) || !strings.Contains(err.Error(), "has the data of") {

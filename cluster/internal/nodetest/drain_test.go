@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -275,17 +274,6 @@ func TestWhoInheritsADrain(t *testing.T) {
 		delete(w.disks, "c")
 		w.restore("c", backup)
 		w.fansOutTo("restored", "c")
-	})
-}
-
-func TestDrainNeedsTheFormatLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.configure = func(c *cluster.Config) { c.FormatLevel = layout.RolloutLevel - 1 }
-		a := w.start("a", 1)
-		w.ready()
-		if _, err := a.DrainNode(t.Context(), "a"); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("drain: %v", err)
-		}
 	})
 }
 

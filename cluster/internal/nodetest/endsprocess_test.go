@@ -62,7 +62,7 @@ func TestCodeThatEndsTheProcessIsHeld(t *testing.T) {
 	}{
 		"one node":           {"start", &mortals{size: 1}},
 		"three nodes":        {"next execution", &mortals{size: 3, restartAfter: 100 * time.Millisecond}},
-		"slow supervisor":    {"local activity", &mortals{size: 3, restartAfter: 6 * time.Second, tune: atLevel4}},
+		"slow supervisor":    {"local activity", &mortals{size: 3, restartAfter: 6 * time.Second}},
 		"five nodes":         {"event", &mortals{size: 5, restartAfter: 6 * time.Second}},
 		"update":             {"update", &mortals{size: 1, restartAfter: time.Second}},
 		"only in a replay":   {"replay", &mortals{size: 1}},
@@ -98,7 +98,7 @@ func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
 		"terminate": func(m *mortals, ref leader.InstanceRef) {
 			m.must(m.nodes["a"].Terminate(m.within(time.Minute), leader.TerminateRequest{Instance: ref}))
 			again := startOf("lethal", string(ref.ID), "harmless")
-			again.Identity, again.Execution = requestNow("again"), "again"
+			again.Identity, again.Execution, again.Reuse = requestNow("again"), "again", leader.DefaultReuse()
 			m.launch(m.nodes["a"], again)
 		},
 		"release": func(m *mortals, ref leader.InstanceRef) {

@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -108,34 +107,6 @@ func TestFailedSignalsAreRestoredAndDeletedWithTheirHub(t *testing.T) {
 		wg.Wait()
 		if failed := w.failedSignals(n); len(failed) > 0 {
 			t.Errorf("left are %+v", failed)
-		}
-	})
-}
-
-// Before the upgrade of the cluster, failed signals are only counted, and calls are refused.
-func TestCallsAndFailedSignalsNeedTheirLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.release(layout.RolloutLevel - 1)
-		w.start("a", 1)
-		w.ready()
-		w.upgrade("a", layout.RolloutLevel)
-		n := w.nodes["a"]
-		if _, err := n.CallEntity(w.within(time.Minute), callOfAccount(1, "1")); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("a call: %v", err)
-		}
-		w.signal(n, accountOf(1).ID(), "change", -5, requestNow("s"))
-		w.until("the failed signal is counted", func() bool { return gathered(t, n)["reprise_failed_signals_total"] == 1 })
-		if list, err := n.FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: "default"}); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("the list looks complete: %+v, %v", list, err)
-		}
-		if _, err := n.UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		if r, err := n.CallEntity(w.within(time.Minute), callOfAccount(1, "1")); err != nil || string(r.Result) != "1" {
-			t.Errorf("a call returns %s, %v", r.Result, err)
-		}
-		if failed := w.failedSignals(n); len(failed) > 0 {
-			t.Errorf("the old level has stored %+v", failed)
 		}
 	})
 }

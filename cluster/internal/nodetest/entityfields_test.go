@@ -3,29 +3,13 @@
 package nodetest
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/layout"
 )
-
-const releaseWait = 40 * time.Second
-
-func diariesWithFields(w *testCluster, release string, keep bool) *diaries {
-	d := newDiaries(w, release, release, release)
-	d.level = layout.EffectsLevel
-	configure := w.configure
-	w.configure = func(c *cluster.Config) {
-		configure(c)
-		c.ReleaseWait, c.KeepEntityFields = releaseWait, keep
-	}
-	return d
-}
 
 // worker starts a Go worker with the code of a release, which also binds "read", and a "delete" that leaves a state.
 func (d *diaries) worker(program, release string) *testGoWorker {
@@ -38,19 +22,16 @@ func (d *diaries) worker(program, release string) *testGoWorker {
 	return d.goWorker(program, "a", r, func(c *goworker.Config) { c.Program = program })
 }
 
-func (d *diaries) hasStars(id history.InstanceID, stars, waiting int, dropped bool, lines ...string) {
+func (d *diaries) hasStars(id history.InstanceID, stars, waiting int, lines ...string) {
 	d.t.Helper()
-	got := d.has(id, waiting, lines...).Stars
-	o, err := d.nodes["a"].Overview(d.within(time.Minute), history.DefaultTaskHub)
-	told := slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Kind == history.TroubleDropped && t.Example == id })
-	if got != stars || err != nil || told != dropped {
-		d.t.Fatalf("%s has %d stars, want %d; troubles %+v, %v", id, got, stars, o.Troubles, err)
+	if got := d.has(id, waiting, lines...).Stars; got != stars {
+		d.t.Fatalf("%s has %d stars, want %d", id, got, stars)
 	}
 }
 
 func TestFieldsWaitForTheWorkerThatKnowsThem(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d := diariesWithFields(w, "none", false).begin()
+		d := newDiaries(w, "none", "none", "none").begin()
 		id, idle := d.ledBy("c"), history.InstanceID(w.idLedBy("b", "@diary@idle"))
 		d.worker("1", "v1")
 		newer := d.worker("2", "v2")
@@ -59,28 +40,27 @@ func TestFieldsWaitForTheWorkerThatKnowsThem(t *testing.T) {
 		d.has(id, 0, "star 1")
 		newer.stop()
 		d.send(id, "read 0", "write 2")
-		d.hasStars(id, 1, 1, false, "star 1")
-		d.explains(id, history.CodeAwaitsRelease, `field "Stars"`, "Run the newer release", `entity "diary" waits for the newer release that has written its state`)
+		d.hasStars(id, 1, 1, "star 1")
+		w.namesField(entityRef(id), "Stars", "purge")
 		newer = d.worker("2", "v2")
-		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+		d.hasStars(id, 1, 0, "star 1", "write 2")
 
 		newer.stop()
-		end := time.Now().Add(releaseWait)
-		time.Sleep(10 * time.Second) // of simulated time, as all waits in this file
 		d.send(id, "write 3")
+		d.send(idle, "write 2")
 		w.crash("c")
-		time.Sleep(time.Until(end) - 5*time.Second)
-		d.hasStars(id, 1, 1, false, "star 1", "write 2")
-		time.Sleep(time.Until(end))
-		d.hasStars(id, 0, 0, true, "star 1", "write 2", "write 3")
-		d.send(idle, "write 2") // the wait is over for all entities
-		d.has(idle, 0, "star 1", "write 2")
+		pass(11 * time.Minute) // no time ends the wait
+		d.hasStars(id, 1, 1, "star 1", "write 2")
+		d.hasStars(idle, 1, 1, "star 1")
+		d.worker("2", "v2")
+		d.hasStars(id, 1, 0, "star 1", "write 2", "write 3")
+		d.hasStars(idle, 1, 0, "star 1", "write 2")
 	})
 }
 
 func TestFieldsWaitForTheNodeThatKnowsThem(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d := diariesWithFields(w, "v1", true).begin()
+		d := newDiaries(w, "v1", "v1", "v1").begin()
 		id, deleted := d.ledBy("a"), history.EntityID("diary", "deleted")
 		d.send(id, "write 1")
 		d.deploy("v2", "c")
@@ -90,17 +70,17 @@ func TestFieldsWaitForTheNodeThatKnowsThem(t *testing.T) {
 		d.deploy("v1", "a", "b", "c") // only the disks remember the newer release
 		d.send(id, "write 3")
 		d.send(deleted, "delete 0")
-		time.Sleep(releaseWait) // of simulated time
+		pass(time.Minute)
 		d.has(deleted, 0)
-		d.hasStars(id, 1, 1, false, "write 1", "star 2")
+		d.hasStars(id, 1, 1, "write 1", "star 2")
 		d.deploy("v2", "b")
-		d.hasStars(id, 1, 0, false, "write 1", "star 2", "write 3")
+		d.hasStars(id, 1, 0, "write 1", "star 2", "write 3")
 	})
 }
 
-func TestANewerReleaseRemovesAFieldAtOnce(t *testing.T) {
+func TestANewerReleaseKeepsAFieldThatItDoesNotName(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+		d, id := newDiaries(w, "none", "none", "none"), history.EntityID("diary", "a")
 		w.start("a", 1)
 		w.ready()
 		first := d.worker("1", "v2")
@@ -108,11 +88,11 @@ func TestANewerReleaseRemovesAFieldAtOnce(t *testing.T) {
 		d.has(id, 0, "star 1")
 		d.worker("2", "v1")
 		d.send(id, "write 2")
-		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+		d.hasStars(id, 1, 0, "star 1", "write 2")
 		first.stop()
 		d.worker("3", "v2").stop() // a rollback of a later release, which has not written this state
 		d.send(id, "write 3")
-		d.hasStars(id, 0, 0, false, "star 1", "write 2", "write 3")
+		d.hasStars(id, 1, 1, "star 1", "write 2")
 	})
 }
 
@@ -128,7 +108,7 @@ func TestFieldsAreNotDroppedUnseen(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+				d, id := newDiaries(w, "none", "none", "none"), history.EntityID("diary", "a")
 				w.start("a", 1)
 				w.ready()
 				d.worker("1", "v1").stop()
@@ -144,9 +124,9 @@ func TestFieldsAreNotDroppedUnseen(t *testing.T) {
 				}
 				d.worker("1", "v1")
 				d.send(id, c.after)
-				d.hasStars(id, c.stars, 1, false, c.before)
+				d.hasStars(id, c.stars, 1, c.before)
 				d.worker("2", "v2")
-				d.hasStars(id, c.stars, 0, false, c.before, c.after)
+				d.hasStars(id, c.stars, 0, c.before, c.after)
 			})
 		})
 	}
@@ -155,7 +135,7 @@ func TestFieldsAreNotDroppedUnseen(t *testing.T) {
 // After an upgrade from release 0.4, entities are older than all that nodes know of releases.
 func TestTheFirstReleasesKeepEachOthersFields(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+		d, id := newDiaries(w, "none", "none", "none"), history.EntityID("diary", "a")
 		w.start("a", 1)
 		w.ready()
 		d.send(id, "star 1")
@@ -165,13 +145,13 @@ func TestTheFirstReleasesKeepEachOthersFields(t *testing.T) {
 		d.has(id, 0, "star 1")
 		newer.stop()
 		d.send(id, "write 2")
-		d.hasStars(id, 1, 1, false, "star 1")
+		d.hasStars(id, 1, 1, "star 1")
 	})
 }
 
 func TestFieldsSurviveTheRollbackOfTheOnlyNode(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "v1", false), history.EntityID("diary", "a")
+		d, id := newDiaries(w, "v1", "v1", "v1"), history.EntityID("diary", "a")
 		for _, step := range [][2]string{{"v1", "write 1"}, {"v2", "star 2"}, {"v1", "write 3"}} {
 			if d.release["a"] = step[0]; w.nodes["a"] != nil {
 				w.crash("a")
@@ -180,13 +160,13 @@ func TestFieldsSurviveTheRollbackOfTheOnlyNode(t *testing.T) {
 			w.ready()
 			d.send(id, step[1])
 		}
-		d.hasStars(id, 1, 1, false, "write 1", "star 2")
+		d.hasStars(id, 1, 1, "write 1", "star 2")
 	})
 }
 
 func TestANewBuildOfOldCodeKeepsFields(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "none", false), history.EntityID("diary", "a")
+		d, id := newDiaries(w, "none", "none", "none"), history.EntityID("diary", "a")
 		w.start("a", 1)
 		w.ready()
 		d.worker("1", "v1").stop()
@@ -196,35 +176,6 @@ func TestANewBuildOfOldCodeKeepsFields(t *testing.T) {
 		newer.stop()
 		d.worker("1 with a hotfix", "v1")
 		d.send(id, "write 2")
-		d.hasStars(id, 1, 1, false, "star 1")
-		time.Sleep(releaseWait) // of simulated time
-		d.hasStars(id, 0, 0, true, "star 1", "write 2")
-	})
-}
-
-func TestAStateFromBeforeTheUpgradeKeepsFields(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "v1", true), history.EntityID("diary", "a")
-		restart := func(release string, level int) {
-			if d.release["a"], d.level = release, level; w.nodes["a"] != nil {
-				time.Sleep(15 * time.Second) // of simulated time
-				w.crash("a")
-			}
-			w.start("a", 1)
-			w.ready()
-		}
-		restart("v1", layout.RolloutLevel)
-		restart("v2", layout.RolloutLevel)
-		d.send(id, "star 1")
-		d.has(id, 0, "star 1")
-		restart("v1", layout.EffectsLevel)
-		if level, err := w.nodes["a"].UpgradeCluster(t.Context()); level != layout.EffectsLevel || err != nil {
-			t.Fatalf("level %d, %v", level, err)
-		}
-		time.Sleep(time.Second) // until the leaders know
-		d.send(id, "write 2")
-		d.hasStars(id, 1, 1, false, "star 1")
-		restart("v2", layout.EffectsLevel)
-		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+		d.hasStars(id, 1, 1, "star 1")
 	})
 }

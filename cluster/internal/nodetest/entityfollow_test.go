@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -42,7 +39,7 @@ func bindForeman(r *reprise.Registry, node string) {
 	reprise.Bind(r, employ, func(e *reprise.EntityContext, _ *map[history.InstanceID][]string, s shift) (reprise.None, error) {
 		for n := range s.Count {
 			id := history.InstanceID(fmt.Sprint("job", s.First+n))
-			if _, err := shiftWork.StartDetached(e, s.First+n, reprise.ChildID(id), reprise.TellEnd(finished.Name())); err != nil {
+			if _, err := shiftWork.StartDetached(e, s.First+n, reprise.ChildID(id), reprise.TellEndTo(finished)); err != nil {
 				return reprise.None{}, err
 			}
 		}
@@ -137,23 +134,6 @@ func TestEntityFollowsThroughCrashes(t *testing.T) {
 			if err != nil || got.Parent == nil || got.Parent.Instance != boss {
 				t.Errorf("the parent of %s is %+v, %v", first, got.Parent, err)
 			}
-		}
-	})
-}
-
-// While an older release may run in the cluster, nobody writes what that does not know.
-func TestFollowingNeedsLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindForeman
-		w.configure = func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = layout.ScheduleLevel-1, -1 }
-		w.start("a", 1)
-		w.ready()
-		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("hire", "h", shift{0, 1})); err != nil {
-			t.Fatal(err)
-		}
-		got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: entityRef("h"), Ended: true, Payloads: true})
-		if err != nil || got.Failure == nil || !strings.Contains(got.Failure.Message, `run "reprise cluster upgrade"`) {
-			t.Errorf("%v, %+v, %v", got.Status, got.Failure, err)
 		}
 	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -27,6 +26,11 @@ type (
 	diaryV2 struct {
 		Lines []string
 		Stars int
+	}
+	// diaryV3 has removed the stars on purpose.
+	diaryV3 struct {
+		_     struct{} `reprise:"ignore=Stars"`
+		Lines []string
 	}
 	diaryBroken struct{ Lines int }
 )
@@ -46,17 +50,14 @@ type diaries struct {
 	release   map[string]string // by node
 	preflight bool
 	wait      time.Duration
-	level     int
 	sent      int
 }
 
 func newDiaries(w *testCluster, a, b, c string) *diaries {
 	d := &diaries{testCluster: w, release: map[string]string{"a": a, "b": b, "c": c}}
-	d.level = layout.RolloutLevel - 1 // only the list of failed signals needs an upgrade of the cluster
 	w.bind = d.bindRelease
 	w.configure = func(c *cluster.Config) {
 		c.Program, c.Preflight, c.OperationWait = d.release[c.Name], d.preflight, d.wait
-		c.FormatLevel = d.level
 	}
 	return d
 }
@@ -83,6 +84,9 @@ func (d *diaries) bindRelease(r *reprise.Registry, node string) {
 	case "v1":
 		bindDiary(r, "write", func(s *diaryV1, n int) { s.Lines = append(s.Lines, fmt.Sprint("write ", n)) })
 		bindDiary(r, "erase", func(s *diaryV1, n int) { s.Lines = append(s.Lines, fmt.Sprint("erase ", n)) })
+	case "v1 without stars": // it says that it drops them
+		bindDiary(r, "write", func(s *diaryV3, n int) { s.Lines = append(s.Lines, fmt.Sprint("write ", n)) })
+		bindDiary(r, "erase", func(s *diaryV3, n int) { s.Lines = append(s.Lines, fmt.Sprint("erase ", n)) })
 	case "v2": // it drops "erase", adds "star" and "delete", and writes decimals too
 		bindDiary(r, "write", func(s *diaryV2, n float64) { s.Lines = append(s.Lines, fmt.Sprint("write ", n)) })
 		bindDiary(r, "star", func(s *diaryV2, n int) { s.Lines, s.Stars = append(s.Lines, fmt.Sprint("star ", n)), s.Stars+1 })
@@ -176,13 +180,19 @@ func TestOperationsGoToNodesThatFit(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		d := newDiaries(w, "v1", "none", "v2").begin()
 		lines := []string{"write 1", "star 2", "write 3", "erase 4", "write 5.5", "delete 6", "star 7", "write 8"}
+		ids := map[string]history.InstanceID{}
 		for _, node := range []string{"a", "b", "c"} {
 			id := d.ledBy(node)
+			ids[node] = id
 			d.send(id, lines[:3]...)
 			if stars := d.has(id, 0, lines[:3]...).Stars; stars != 1 {
 				t.Errorf("%s has %d stars: the old release has dropped the field", id, stars)
 			}
 			d.send(id, slices.Insert(slices.Clone(lines[3:]), 1, `write "for no release"`)...)
+			d.has(id, 6, lines[:3]...) // the only release with "erase" would drop the stars
+		}
+		d.deploy("v1 without stars", "a")
+		for node, id := range ids {
 			d.has(id, 0, lines...)
 
 			key := "locked-" + node
@@ -197,7 +207,7 @@ func TestOperationsGoToNodesThatFit(t *testing.T) {
 
 func TestOperationsWaitForTheirRelease(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d := newDiaries(w, "v1", "v1", "v1").begin()
+		d := newDiaries(w, "v1 without stars", "v1", "v1").begin()
 		id, other := d.ledBy("a"), history.EntityID("diary", "other")
 		lines := []string{"write 1", "star 2", "erase 3", "star 4", "write 5"} // those that wait will be in one batch
 		d.send(id, lines...)
@@ -222,7 +232,7 @@ func TestUnboundOperationsFailAfterOneWait(t *testing.T) {
 	dose.FullOnly(t, "three nodes run for more than two minutes of simulated time")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		d := newDiaries(w, "v1", "v1", "v1")
-		d.wait, d.level = time.Minute, layout.RolloutLevel
+		d.wait = time.Minute
 		d.begin()
 		id, began := d.ledBy("c"), time.Now()
 		until := func(seconds time.Duration) { time.Sleep(time.Until(began.Add(seconds * time.Second))) } // in simulated time

@@ -85,7 +85,7 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 					failed = f
 				}
 			}
-			if failed == nil || *failed.Activity != (history.FailedActivity{Instance: in.Ref.ID, TaskID: 0, Name: "pack", Attempts: 1}) || failed.Stack == "" {
+			if failed == nil || *failed.Activity != (history.FailedActivity{Instance: in.Ref.ID, TaskID: 1, Name: "pack", Attempts: 1}) || failed.Stack == "" {
 				t.Errorf("%s does not say where it failed: %+v", in.Ref, failed)
 			}
 		}
@@ -112,30 +112,6 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 		counts, err = w.nodes["b"].CountInstances(w.within(time.Minute), byFailure)
 		if err != nil || !maps.Equal(counts.Groups, map[string]int64{soldOut: count / 4}) {
 			t.Errorf("after the rewind, there are %v, %v", counts.Groups, err)
-		}
-	})
-}
-
-// Nodes of release 0.1 refuse events with a field that they do not know. So nobody writes which activity has
-// failed as long as there are such nodes.
-func TestFailureForOldNodes(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.configure = func(c *cluster.Config) {
-			c.TuneLeader = func(l *leader.Config) { l.Lists = func() bool { return false } }
-		}
-		w.bind = func(r *reprise.Registry, _ string) {
-			reprise.Bind(r, packing, func(context.Context, int) (string, error) { return "", errors.New("no box") })
-			reprise.Bind(r, ship, func(o *reprise.Orchestration, order int) (string, error) { return packing.Call(o, order) })
-		}
-		w.start("a", 1)
-		w.ready()
-		start := startOf("ship", "s", 1)
-		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), start); err != nil {
-			t.Fatal(err)
-		}
-		in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: start.Instance, Ended: true})
-		if err != nil || in.Failure == nil || in.Failure.Message != "no box" || in.Failure.Activity != nil {
-			t.Errorf("it failed with %+v, %v", in.Failure, err)
 		}
 	})
 }

@@ -23,6 +23,9 @@ var (
 	house  = reprise.NewOrchestrator[reprise.None, []string]("house")
 )
 
+// allowRepeats lets a fork run the later steps of its original again.
+var allowRepeats = history.Undone("").AllowRepeats()
+
 // bindHouse binds an orchestrator that makes IDs in all ways, before and after it sleeps for five minutes.
 func bindHouse(r *reprise.Registry, _ string) {
 	reprise.Bind(r, sketch, func(ctx context.Context, _ string) (string, error) { return reprise.Attempt(ctx).Key, nil })
@@ -73,11 +76,11 @@ func TestForkThroughACrash(t *testing.T) {
 		first := idsOf("original")
 		fork := func(id string, event int64) (int64, error) {
 			return a.Fork(c.within(time.Minute), cluster.ForkRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: "original"}, Event: event, As: history.InstanceID(id),
+				Instance: leader.InstanceRef{Hub: "default", ID: "original"}, Undone: allowRepeats, Event: event, As: history.InstanceID(id),
 				Execution: history.ExecutionID(fmt.Sprintf("%032x", id)), Identity: leader.RequestIdentity{ID: "fork " + id, Sent: time.Now()},
 			})
 		}
-		const forks, sleeps = 12, 12 // event 12 decides the timer, and event 13 begins the next episode
+		const forks, sleeps = 13, 13 // event 13 decides the timer, and event 14 begins the next episode
 		for i := range forks {
 			if event, err := fork(fmt.Sprint("fork-", i), sleeps+int64(i%2)); err != nil || event != sleeps {
 				t.Fatalf("fork %d begins after event %d, %v", i, event, err)
@@ -127,7 +130,7 @@ func TestForkRepeatedAfterPurge(t *testing.T) {
 			t.Fatal(err)
 		}
 		const sleeps = 12
-		req := cluster.ForkRequest{Instance: original.Instance, Event: sleeps, As: "fork", Execution: "f", Identity: leader.RequestIdentity{ID: "r", Sent: time.Now()}}
+		req := cluster.ForkRequest{Instance: original.Instance, Undone: allowRepeats, Event: sleeps, As: "fork", Execution: "f", Identity: leader.RequestIdentity{ID: "r", Sent: time.Now()}}
 		if _, err := a.Fork(c.within(time.Minute), req); err != nil {
 			t.Fatal(err)
 		}
@@ -163,8 +166,8 @@ func TestPurgeFork(t *testing.T) {
 		}
 		wait("original")
 		for _, req := range []cluster.ForkRequest{
-			{Instance: ref("original"), Event: 6, As: "fork", Execution: "f"}, // it waits for the first of four children
-			{Instance: ref("fork"), Event: 12, As: "second", Execution: "s"},  // for the second one
+			{Instance: ref("original"), Undone: allowRepeats, Event: 7, As: "fork", Execution: "f"}, // it waits for the first of four children
+			{Instance: ref("fork"), Undone: allowRepeats, Event: 13, As: "second", Execution: "s"},  // for the second one
 		} {
 			if _, err := a.Fork(c.within(time.Minute), req); err != nil {
 				t.Fatal(err)

@@ -171,15 +171,6 @@ func TestFreezeWaitsForLocalActivities(t *testing.T) {
 	})
 }
 
-func TestFreezeNeedsTheFormatLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.threeOlder()
-		if err := w.nodes["a"].FreezeCluster(w.within(time.Minute)); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Error(err)
-		}
-	})
-}
-
 func TestRestoreOfAFrozenCluster(t *testing.T) {
 	for _, partitions := range []int{4, 7} { // the same number, and another one
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {

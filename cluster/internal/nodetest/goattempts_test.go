@@ -296,7 +296,8 @@ func TestLimitsOnGoWorkers(t *testing.T) {
 func TestFunctionThatRunsOnInAGoWorkerCounts(t *testing.T) {
 	burstBubble(t, reprise.ActivityLimits{AtOnce: 1}, false, func(t *testing.T, c *burstCluster) {
 		c.join("w1", "b", 4)
-		c.wantOutcomes(map[string]int{reprise.ErrTimeout.Error(): 1}, c.send("a", burst{Activity: "deaf", Count: 1, Takes: 10 * time.Second, Timeout: time.Second}))
+		deaf := burst{Activity: "deaf", Count: 1, Takes: reprise.DefaultGrace + 10*time.Second, Timeout: time.Second}
+		c.wantOutcomes(map[string]int{reprise.ErrTimeout.Error(): 1}, c.send("a", deaf))
 		next := c.send("a", burst{Activity: "deaf", Count: 1})
 		c.waitsAs(next, history.ActivityLimited, "on all workers")
 		if causes := c.status(c.nodes["a"], next).Causes; causes[0].Overdue != 1 {

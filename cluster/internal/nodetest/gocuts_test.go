@@ -53,6 +53,7 @@ func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) lead
 		r, load := reprise.NewRegistry(), reprise.NewActivity[freight, string]("load")
 		reprise.Bind(r, load, func(ctx context.Context, f freight) (_ string, err error) {
 			if f.Progress > 0 {
+				pass(time.Second / 2) // until the worker has all attempts; one that a cut meets on its way is rightly lost
 				err = reprise.Heartbeat(ctx, strings.Repeat("x", f.Progress))
 			}
 			if f.Items > 0 {

@@ -83,7 +83,7 @@ func lapBubble(t *testing.T, slots int, f func(*testing.T, *lapCluster)) {
 }
 
 func (c *lapCluster) code() *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+	r := reprise.NewRegistry(reprise.WithLogger(slog.New(slog.DiscardHandler)))
 	reprise.Bind(r, lap, func(_ context.Context, in string) (string, error) {
 		c.book.write("lap %d of %d bytes", strings.Count(in, "+"), len(in))
 		pass(time.Second)

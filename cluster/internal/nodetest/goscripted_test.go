@@ -5,7 +5,6 @@ package nodetest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/steps"
@@ -122,15 +120,6 @@ func TestBadOffersOfGoWorkersAreRefused(t *testing.T) {
 			}
 		}
 		refused(s, "too often")
-	})
-}
-
-func TestGoWorkersNeedTheirFormatLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.threeOlder()
-		if err := <-w.scriptedGoWorker("a", "default", nil).ended; !errors.Is(err, cluster.ErrNeedsUpgrade) || !strings.Contains(err.Error(), "a Go worker needs level 5") {
-			t.Errorf("the stream ends with: %v", err)
-		}
 	})
 }
 

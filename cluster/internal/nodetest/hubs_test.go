@@ -17,7 +17,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -123,7 +122,7 @@ func TestHubSettingsTogether(t *testing.T) {
 }
 
 // TestRetention: a new cluster purges what has completed, and goes on with that after a change of leader.
-// An upgraded cluster keeps everything until it is told otherwise.
+// A cluster from a release without settings keeps everything until it is told otherwise.
 func TestRetention(t *testing.T) {
 	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	gone := func(w *testCluster, id string) bool {
@@ -162,23 +161,14 @@ func TestRetention(t *testing.T) {
 	})
 	t.Run("upgraded", func(t *testing.T) {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.release(layout.ManagementLevel - 1)
-			for _, name := range []string{"a", "b", "c"} {
-				w.start(name, 3)
-			}
+			old := w.start("old", 1)
 			w.ready()
-			a := w.nodes["a"]
-			w.run(a, a, startOf("chain", "x", 1))
-			if err := a.SetTaskHub(t.Context(), "", &history.HubSettings{}); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-				t.Errorf("settings before the upgrade: %v", err)
-			}
-			for _, name := range []string{"a", "b", "c"} {
-				w.upgrade(name, layout.ManagementLevel)
-			}
-			a = w.nodes["a"]
-			if _, err := a.UpgradeCluster(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			w.run(old, old, startOf("chain", "x", 1))
+			backup, _, _ := w.backUp(old)
+			w.crash("old")
+			time.Sleep(2 * testDeathDelay) // until it counts as dead
+			backup.Settings = nil          // as in a backup of release 0.1
+			a := w.restore("a", backup)
 			if got := a.Layouts.Hub("default"); got != (history.HubSettings{}) {
 				t.Errorf("an upgraded cluster has the settings %+v", got)
 			}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -182,44 +181,6 @@ func TestJobThroughLongOutage(t *testing.T) {
 		}
 		if left, err := w.nodes["a"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: r.Hub, Filter: r.Filter}); err != nil || left.Groups[""] != 0 {
 			t.Errorf("%v are left, %v", left.Groups, err)
-		}
-	})
-}
-
-// After an upgrade, the lists lack older instances for a while. A job would pass over them, and a task hub
-// that is deleted would seem to be empty.
-func TestIncompleteLists(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		var listed atomic.Bool
-		w.configure = func(c *cluster.Config) {
-			c.TuneLeader = func(l *leader.Config) { l.Lists = listed.Load }
-		}
-		w.start("a", 1)
-		w.ready()
-		n := w.nodes["a"]
-		start := startOf("list", "old", collection{Want: 1})
-		if _, err := n.StartInstance(w.within(time.Minute), start); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second) // a job changes instances that were created before it
-		r := cluster.JobRequest{
-			ID: "job", Execution: "x", Hub: start.Instance.Hub, Change: history.Change{Action: history.Terminate}, Confirmed: true,
-			Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()},
-		}
-		if _, err := n.StartJob(w.within(time.Minute), r); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Errorf("a job with incomplete lists: %v", err)
-		}
-		if err := n.DeleteTaskHub(w.within(time.Minute), r.Hub); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute) // of the bubble's time
-		if !n.Layouts.Hub(r.Hub).Deleted {
-			t.Error("the task hub counts as deleted, and has an instance")
-		}
-		listed.Store(true)
-		w.until("the task hub is deleted", func() bool { return !n.Layouts.Hub(r.Hub).Deleted })
-		if _, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: start.Instance}); !errors.Is(err, leader.ErrNotFound) {
-			t.Errorf("the instance after the deletion: %v", err)
 		}
 	})
 }

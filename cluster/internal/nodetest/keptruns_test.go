@@ -25,9 +25,9 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			withShop(t, func(t *testing.T, s *shop) {
 				var bankIsUp atomic.Bool
-				s.taxing("v1", 2, &bankIsUp)
+				s.taxing("v1", newRules, &bankIsUp)
 				s.canary("v2", 100, false)
-				bad := s.taxing("v2", 2, &bankIsUp)
+				bad := s.taxing("v2", newRules, &bankIsUp)
 				all := slices.Concat(s.sales("failed", "", 1), s.sales("parent", "child", 1), s.sales("retries", "retries", 1), s.sales("handler", "handler", 1))
 				local := s.sales("local", "local", 1)
 				time.Sleep(5 * time.Second) // some retries
@@ -38,7 +38,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				bad.stop()
 				bankIsUp.Store(true)
 				for _, ref := range all[:2] {
-					all = append(all, s.forkAfterFirstTurn(ref, "n2", 2))
+					all = append(all, s.forkAfterFirstTurn(ref, "n2", newRules))
 				}
 				if n, err := s.rewindRelease("v2"); err != nil || n < 2 {
 					t.Fatalf("the job has rewound %d runs: %v", n, err)
@@ -62,7 +62,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 					}
 					s.canary("v2", 0, false)
 					s.withdraw("v2", true)
-					s.taxing("v2", 2, &bankIsUp)
+					s.taxing("v2", newRules, &bankIsUp)
 					want = "1200"
 				case "move":
 					s.moveRuns("v2")
@@ -101,9 +101,9 @@ func (s *shop) deploy(release string, r *reprise.Registry) *testGoWorker {
 func TestARewoundCallPrefersItsReleaseAfterTheCanary(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var bankIsUp atomic.Bool
-		s.taxing("v1", 2, &bankIsUp)
+		s.taxing("v1", newRules, &bankIsUp)
 		s.canary("v2", 50, false)
-		s.taxing("v2", 2, &bankIsUp)
+		s.taxing("v2", newRules, &bankIsUp)
 		all := s.sales("sale", "", 12)
 		settleWork()
 		s.canary("", 0, false)
@@ -113,9 +113,9 @@ func TestARewoundCallPrefersItsReleaseAfterTheCanary(t *testing.T) {
 	})
 }
 
-// chargingFare returns code of edition 0 that charges a fare at once, and looks at the outcome after "pay".
+// chargingFare returns code with old rules that charges a fare at once, and looks at the outcome after "pay".
 func chargingFare[F interface{ total() int }](f F, bankIsUp *atomic.Bool) *reprise.Registry {
-	r, charge := reprise.NewRegistry(), reprise.NewActivity[F, string]("fare.charge")
+	r, charge := reprise.NewRegistry(oldRules.options()...), reprise.NewActivity[F, string]("fare.charge")
 	reprise.Bind(r, sale, func(o *reprise.Orchestration, _ string) (string, error) {
 		charged := charge.Start(o, f)
 		_, unpaid := salePay.Await(o)
@@ -131,7 +131,7 @@ func chargingFare[F interface{ total() int }](f F, bankIsUp *atomic.Bool) *repri
 	return r
 }
 
-func TestTheInputRoutesARewoundCallOfAnEarlierEdition(t *testing.T) {
+func TestTheInputRoutesARewoundCallUnderOldRules(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var bankIsUp atomic.Bool
 		newer := s.deploy("v2", chargingFare(reducedFare{100, 30}, &bankIsUp))
@@ -152,7 +152,7 @@ func TestARewoundChildReachesTheRepairOfItsPanic(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var bankIsUp atomic.Bool
 		deploy := func(release string) {
-			r := reprise.NewRegistry(reprise.Edition(2))
+			r := reprise.NewRegistry()
 			reprise.Bind(r, sale, func(o *reprise.Orchestration, _ string) (string, error) { return saleChild.Call(o, 0) })
 			reprise.Bind(r, saleChild, func(o *reprise.Orchestration, _ int) (string, error) {
 				_, err := saleStep.Call(o, 0)
@@ -179,12 +179,12 @@ func TestARewoundChildReachesTheRepairOfItsPanic(t *testing.T) {
 	})
 }
 
-func TestAChildInAServiceOfAnEarlierEditionIsNotKept(t *testing.T) {
+func TestAChildInAServiceUnderOldRulesIsNotKept(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		parents := reprise.NewRegistry(reprise.Edition(2))
+		parents := reprise.NewRegistry()
 		reprise.Bind(parents, sale, func(o *reprise.Orchestration, _ string) (string, error) { return saleChild.Call(o, 0) })
 		deploy := func(release string) {
-			r := reprise.NewRegistry()
+			r := reprise.NewRegistry(oldRules.options()...)
 			reprise.Bind(r, saleChild, func(o *reprise.Orchestration, _ int) (string, error) { return release, o.Sleep(20 * time.Second) })
 			s.deploy(release, r)
 		}
@@ -198,26 +198,26 @@ func TestAChildInAServiceOfAnEarlierEditionIsNotKept(t *testing.T) {
 	})
 }
 
-func TestAForkOfAnEarlierEditionLeavesTheCanary(t *testing.T) {
+func TestAForkUnderOldRulesLeavesTheCanary(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var works, broken atomic.Bool
 		works.Store(true)
-		s.taxing("v1", 1, &works)
+		s.taxing("v1", oldRules, &works)
 		s.canary("v3", 100, false)
-		s.taxing("v3", 1, &broken)
+		s.taxing("v3", oldRules, &broken)
 		failed := s.sales("sale", "", 1)[0]
 		settleWork()
 		s.canary("v3", 0, false)
-		s.wantOutcome("1200", s.forkAfterFirstTurn(failed, "n1", 1))
+		s.wantOutcome("1200", s.forkAfterFirstTurn(failed, "n1", oldRules))
 	})
 }
 
 func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var bankIsUp atomic.Bool
-		s.taxing("v1", 2, &bankIsUp)
+		s.taxing("v1", newRules, &bankIsUp)
 		s.canary("v2", 100, false)
-		s.taxing("v2", 2, &bankIsUp)
+		s.taxing("v2", newRules, &bankIsUp)
 		ref := s.sales("sale", "handler", 1)[0]
 		time.Sleep(5 * time.Second) // some retries
 		s.canary("v2", 0, false)
@@ -233,22 +233,20 @@ func TestAForkInABackOffStaysWithTheCanary(t *testing.T) {
 }
 
 func TestALaterTurnDoesNotTakeACallToTheCanary(t *testing.T) {
-	for _, edition := range []int{1, 2} {
-		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
-			withShop(t, func(t *testing.T, s *shop) {
-				var bankIsUp atomic.Bool
-				old := s.taxing("v1", edition, &bankIsUp)
-				all := s.sales("sale", "retries", 2)
-				settleWork()
-				old.stop()
-				s.taxing("v2", edition, &bankIsUp)
-				s.pay(all...)
-				settleWork()
-				s.taxing("v1", edition, &bankIsUp)
-				s.canary("v2", 10, false)
-				bankIsUp.Store(true)
-				s.wantOutcome("1200", all...)
-			})
+	underEachRules(t, func(t *testing.T, rules rules) {
+		withShop(t, func(t *testing.T, s *shop) {
+			var bankIsUp atomic.Bool
+			old := s.taxing("v1", rules, &bankIsUp)
+			all := s.sales("sale", "retries", 2)
+			settleWork()
+			old.stop()
+			s.taxing("v2", rules, &bankIsUp)
+			s.pay(all...)
+			settleWork()
+			s.taxing("v1", rules, &bankIsUp)
+			s.canary("v2", 10, false)
+			bankIsUp.Store(true)
+			s.wantOutcome("1200", all...)
 		})
-	}
+	})
 }

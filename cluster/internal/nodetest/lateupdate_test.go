@@ -16,7 +16,7 @@ import (
 // The update was sent before a failover, and reaches the new leader during the last turn of its run.
 func TestRepeatedUpdateMovesOnFromALastTurn(t *testing.T) {
 	withPlainNodes(t, func(t *testing.T, w *testCluster) {
-		r, ending := reprise.NewRegistry(reprise.Edition(2)), make(chan bool, 8)
+		r, ending := reprise.NewRegistry(), make(chan bool, 8)
 		tidy := reprise.NewActivity[int, int]("tidy", reprise.Local())
 		reprise.Bind(r, tidy, func(context.Context, int) (int, error) {
 			ending <- true

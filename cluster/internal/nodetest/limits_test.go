@@ -127,6 +127,7 @@ func TestLimitCountsWhatStillRuns(t *testing.T) {
 				t.Errorf("%s says %q, want %q", by, in.Waiting, want)
 			}
 		}
+		time.Sleep(3 * time.Minute) // the calls wait for their functions, too
 		if in := w.end("a", ref); in.Status != history.Failed {
 			t.Errorf("%v: %s", in.Status, in.Output)
 		}
@@ -238,7 +239,7 @@ func TestOnNodes(t *testing.T) {
 		}
 		w.until("it says what it waits for", func() bool {
 			in, err := w.nodes["b"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
-			return err == nil && fmt.Sprint(in.Waiting) == `[activity "job" (task 0), attempt 1: no node runs it: no node that binds it has the labels gpu=true,zone=1]`
+			return err == nil && fmt.Sprint(in.Waiting) == `[activity "job" (task 1), attempt 1: no node runs it: no node that binds it has the labels gpu=true,zone=1]`
 		})
 		w.start("c", 3)
 		if in := w.end("a", ref); string(in.Output) != `["c"]` {

@@ -51,7 +51,6 @@ func TestQuietRunsAreNotThoseThatRightlyWait(t *testing.T) {
 	for _, like := range []sdk{python, javaScript} {
 		withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 			q := inSecondStep(w, like, "n1", "n3")
-			q.useEdition2()
 			for _, ref := range q.refs {
 				w.tells(5*time.Second, ref, "Find the name of the event")
 			}
@@ -64,23 +63,21 @@ func TestQuietRunsAreNotThoseThatRightlyWait(t *testing.T) {
 }
 
 func TestQuietRunsThatWaitAgainGetNoFurtherTurn(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q := inSecondStep(w, python, "n3")
+	withQuietRuns(t, 2, func(t *testing.T, w *testCluster, q *quietRuns) {
+		q.keepOne()
 		q.release(python, 1, false)
 		w.tells(5*time.Second, q.refs[0], "lacks its last steps")
 		q.release(python, 2, true)
-		q.useEdition2()
 		w.tells(sweepTime, q.refs[0], "Find the name of the event")
 		q.release(python, 2, false)
 		q.stayFor(sweepTime, 0)
 	})
 }
 
-func TestHubEditionParksCodeThatLosesItsEnd(t *testing.T) {
+func TestHubParksCodeThatLosesItsEnd(t *testing.T) {
 	for steps := range 2 {
 		withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 			q := inSecondStep(w, python, "n1", "n3")
-			q.useEdition2()
 			q.release(python, steps, false)
 			for _, ref := range q.refs {
 				w.tells(5*time.Second, ref, "does not fit the history: it ends before the last recorded step")
@@ -94,13 +91,12 @@ func TestHubEditionParksCodeThatLosesItsEnd(t *testing.T) {
 }
 
 func TestQuietRunsContinueAfterATransientError(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q := inSecondStep(w, python, "n1")
+	withQuietRuns(t, 2, func(t *testing.T, w *testCluster, q *quietRuns) {
+		q.keepOne()
 		q.release(python, 1, false)
 		w.tells(5*time.Second, q.refs[0], "lacks its last steps")
 		q.worker.kill()
 		p := w.puppet("n1", workers.Hello{})
-		q.useEdition2()
 		var heals time.Time
 		for {
 			select {
@@ -124,12 +120,10 @@ func TestQuietRunsContinueAfterATransientError(t *testing.T) {
 }
 
 func TestQuietRunsContinueAtALimitedRate(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q := inSecondStep(w, python, "n1", "n1", "n1", "n1", "n1", "n1")
+	withQuietRuns(t, 2, func(t *testing.T, w *testCluster, q *quietRuns) {
 		q.release(python, 1, false)
 		w.tells(5*time.Second, q.refs[0], "lacks its last steps")
 		q.release(python, 2, false)
-		q.useEdition2()
 		w.allComplete(sweepTime, q.refs...)
 		ends := map[uint32][]time.Time{}
 		for _, ref := range q.refs {

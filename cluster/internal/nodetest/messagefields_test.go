@@ -80,8 +80,8 @@ func messagesOf[F any]() map[string]string {
 	return c.Describe(true)
 }
 
-func (s *shop) rideWorker(release string, edition int, bind func(*reprise.Registry) map[string]string) *testGoWorker {
-	r := reprise.NewRegistry(reprise.Edition(edition))
+func (s *shop) rideWorker(release string, rules rules, bind func(*reprise.Registry) map[string]string) *testGoWorker {
+	r := reprise.NewRegistry(rules.options()...)
 	defer settleWork()
 	return s.goWorker(release, "n2", r, func(c *goworker.Config) { c.Program, c.Messages = release, bind(r) })
 }
@@ -119,13 +119,13 @@ func (s *shop) wantWaitForDiscount(refs ...leader.InstanceRef) {
 
 func TestTheOldReleaseDropsNoFieldOfAMessage(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		s.rideWorker("v1", 2, bindRide[fare])
+		s.rideWorker("v1", newRules, bindRide[fare])
 		early, stray, event := s.ride("early", "event"), s.ride("stray", "event"), s.ride("event", "event")
 		updated := []leader.InstanceRef{s.ride("handle", "handle"), s.ride("receive", "receive")}
 		s.raiseFare(early, withDiscount) // no release reads it yet
 
 		s.canary("v2", 10, false)
-		s.rideWorker("v2", 2, bindRide[reducedFare])
+		s.rideWorker("v2", newRules, bindRide[reducedFare])
 		s.raiseFare(stray, withStrayField)
 		s.raiseFare(event, withDiscount)
 		for _, ref := range updated {
@@ -150,19 +150,19 @@ func TestTheOldReleaseDropsNoFieldOfAMessage(t *testing.T) {
 
 func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		older := s.rideWorker("v1", 2, bindRide[fare])
+		older := s.rideWorker("v1", newRules, bindRide[fare])
 		early := s.ride("early", "event")
 		s.raiseFare(early, withDiscount)
 		older.stop()
 
-		newer := s.rideWorker("v2", 2, bindRide[reducedFare])
+		newer := s.rideWorker("v2", newRules, bindRide[reducedFare])
 		rides := []leader.InstanceRef{s.ride("event", "event"), s.ride("handle", "handle"), s.ride("receive", "receive")}
 		s.raiseFare(rides[0], withDiscount)
 		s.wantFareTaken(rides[1])
 		s.wantFareTaken(rides[2])
 		newer.stop()
 
-		s.rideWorker("v1", 2, bindRide[fare])
+		s.rideWorker("v1", newRules, bindRide[fare])
 		if _, err := s.liveNode().Query(s.within(time.Minute), leader.QueryRequest{Instance: rides[0], Name: history.StackQuery}); err == nil {
 			t.Error("a query has replayed the event")
 		}
@@ -173,15 +173,15 @@ func TestAReplayAfterARollbackDropsNoFieldOfAMessage(t *testing.T) {
 		s.moveRuns("v2") // it has read the discounts
 		s.wantWaitForDiscount(rides...)
 
-		s.rideWorker("v3", 2, bindRide[fullFare])
+		s.rideWorker("v3", newRules, bindRide[fullFare])
 		s.wantOutcome("100", rides...)
 	})
 }
 
-func TestEdition1MayDropAFieldOfAMessage(t *testing.T) {
+func TestOldRulesMayDropAFieldOfAMessage(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		s.rideWorker("v2", 1, bindRide[reducedFare]).stop()
-		s.rideWorker("v1", 1, bindRide[fare])
+		s.rideWorker("v2", oldRules, bindRide[reducedFare]).stop()
+		s.rideWorker("v1", oldRules, bindRide[fare])
 		ref := s.ride("event", "event")
 		s.raiseFare(ref, withDiscount)
 		s.pay(ref)
@@ -191,9 +191,9 @@ func TestEdition1MayDropAFieldOfAMessage(t *testing.T) {
 
 func TestABadCanaryWithANewFieldStopsAndIsWithdrawn(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		s.rideWorker("v1", 2, bindRide[fare])
+		s.rideWorker("v1", newRules, bindRide[fare])
 		s.canary("v2", 30, true)
-		s.rideWorker("v2", 2, func(r *reprise.Registry) map[string]string {
+		s.rideWorker("v2", newRules, func(r *reprise.Registry) map[string]string {
 			reprise.Bind(r, reprise.NewOrchestrator[string, int]("ride"), func(o *reprise.Orchestration, _ string) (int, error) {
 				return 0, cmp.Or(o.Sleep(5*time.Minute), errors.New("broken"))
 			})
@@ -220,8 +220,8 @@ func TestABadCanaryWithANewFieldStopsAndIsWithdrawn(t *testing.T) {
 func TestARunRestsWhileItWaitsForAField(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var calls atomic.Int32
-		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
-		s.rideWorker("v1", 2, func(r *reprise.Registry) map[string]string {
+		s.rideWorker("v2", newRules, bindRide[reducedFare]).stop()
+		s.rideWorker("v1", newRules, func(r *reprise.Registry) map[string]string {
 			reprise.Bind(r, saleStep, func(context.Context, int) (string, error) { calls.Add(1); return "", nil })
 			return bindRide[fare](r)
 		})
@@ -237,16 +237,16 @@ func TestARunRestsWhileItWaitsForAField(t *testing.T) {
 
 func TestAnAcceptedUpdateWaitsForItsField(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
-		s.rideWorker("v1", 2, bindRide[fare])
+		s.rideWorker("v1", newRules, bindRide[fare])
 		ref := s.ride("late", "late")
 		req := leader.UpdateRequest{Instance: ref, Name: "fare", Input: history.Payload(withDiscount), Identity: requestNow("fare")}
 		if reply, err := s.liveNode().Update(s.within(time.Second), req); err == nil {
 			t.Fatalf("got the reply %+v", reply)
 		}
-		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
+		s.rideWorker("v2", newRules, bindRide[reducedFare]).stop()
 		pass(time.Minute)
 		s.wantWaitForDiscount(ref)
-		s.rideWorker("v2", 2, bindRide[reducedFare])
+		s.rideWorker("v2", newRules, bindRide[reducedFare])
 		s.pay(ref)
 		s.wantOutcome("70", ref)
 	})
@@ -254,13 +254,13 @@ func TestAnAcceptedUpdateWaitsForItsField(t *testing.T) {
 
 func TestANodeReplaysWhatItHasReadWithoutAField(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.options, w.bind = []reprise.RegistryOption{reprise.Edition(2)}, func(r *reprise.Registry, _ string) { bindRide[fare](r) }
+		w.bind = func(r *reprise.Registry, _ string) { bindRide[fare](r) }
 		w.start("n2", 1)
 		w.ready()
 		s := &shop{testCluster: w}
 		ref := s.ride("early", "event")
 		s.raiseFare(ref, withDiscount)
-		s.rideWorker("v2", 2, bindRide[reducedFare]).stop()
+		s.rideWorker("v2", newRules, bindRide[reducedFare]).stop()
 		w.crash("n2")
 		w.start("n2", 1)
 		w.ready()

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -85,9 +84,6 @@ func withMortals(t *testing.T, m *mortals, f func(*testing.T, *mortals)) {
 }
 
 func (m *mortals) names() []string { return strings.Split("abcdefg"[:m.size], "") }
-
-// atLevel4 keeps a cluster at the format level of release 0.3.
-func atLevel4(c *cluster.Config) { c.FormatLevel = layout.RolloutLevel - 1 }
 
 func (m *mortals) revive(name string) {
 	l := &life{disk: m.disks[name]}

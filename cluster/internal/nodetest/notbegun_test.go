@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 )
 
-// bindCharges binds the saga "charges", which charges so many cards at once, and then fails.
+// bindCharges binds the saga "charges", which charges so many cards at once, and fails when all have ended.
 func bindCharges(book *ledger, bank func(context.Context, int) (int, error), opts ...reprise.ActivityOption) func(*reprise.Registry, string) {
 	charge, refund := reprise.NewActivity[int, int]("charge-card", opts...), reprise.NewActivity[int, int]("refund-card")
 	return func(r *reprise.Registry, _ string) {
@@ -25,10 +25,16 @@ func bindCharges(book *ledger, bank func(context.Context, int) (int, error), opt
 		reprise.Bind(r, reprise.NewOrchestrator[int, int]("charges"), func(o *reprise.Orchestration, cards int) (_ int, err error) {
 			saga := reprise.Saga{Grace: 5 * time.Minute}
 			defer saga.Compensate(o, &err)
+			var steps []reprise.Future[int]
 			for card := range cards {
-				reprise.Step(o, &saga, charge, refund, card)
+				steps = append(steps, reprise.Step(o, &saga, charge, refund, card))
 			}
-			return 0, errors.New("sold out")
+			err = errors.New("sold out")
+			for _, step := range steps {
+				_, failed := step.Await(o)
+				err = errors.Join(err, failed)
+			}
+			return 0, err
 		})
 	}
 }

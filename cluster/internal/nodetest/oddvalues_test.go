@@ -112,7 +112,7 @@ func TestRepairAfterInvalidEvent(t *testing.T) {
 		for _, id := range []string{"plain", "early", "corrected"} {
 			must(w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref(id)}))
 		}
-		_, err = w.nodes["a"].Fork(w.within(time.Minute), cluster.ForkRequest{Instance: ref("saga"), Event: 3, As: "saga-again", Execution: "f"})
+		_, err = w.nodes["a"].Fork(w.within(time.Minute), cluster.ForkRequest{Instance: ref("saga"), Undone: allowRepeats, Event: 4, As: "saga-again", Execution: "f"})
 		must(err)
 		for _, id := range []string{"plain", "early", "saga-again"} {
 			waits(id)

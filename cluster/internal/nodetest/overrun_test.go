@@ -35,7 +35,7 @@ func floodedSaga(r *reprise.Registry, held *atomic.Int32, events int) {
 		if _, err := reprise.Step(o, &saga, hold, free, 1).Await(o); err != nil {
 			return err
 		}
-		saga.Add("the notice", func(o *reprise.Orchestration) error {
+		saga.OnFailure(o, "the notice", func(o *reprise.Orchestration) error {
 			_, err := reprise.NewEvent[int]("dry").Await(o)
 			return err
 		})
@@ -54,12 +54,12 @@ func floodedSaga(r *reprise.Registry, held *atomic.Int32, events int) {
 
 func TestFloodedSaga(t *testing.T) {
 	const events = 50
-	for _, edition := range []int{0, 2} {
+	underEachRules(t, func(t *testing.T, rules rules) {
 		for _, signals := range []bool{false, true} {
-			t.Run(fmt.Sprint(edition, signals), func(t *testing.T) {
+			t.Run(fmt.Sprint("signals=", signals), func(t *testing.T) {
 				bubble(t, func(t *testing.T, w *testCluster) {
 					var held atomic.Int32
-					w.options = []reprise.RegistryOption{reprise.Edition(edition)}
+					w.options = rules.options()
 					w.configure = func(c *cluster.Config) { c.Limits.Events, c.Limits.FullEvents = 5, 10 }
 					w.bind = func(r *reprise.Registry, _ string) { floodedSaga(r, &held, events) }
 					n := w.start("a", 1)
@@ -70,7 +70,7 @@ func TestFloodedSaga(t *testing.T) {
 					}
 					pass(time.Minute)
 
-					backup, _, _ := w.backUp(n) // edition 2 is in the middle of its undo
+					backup, _, _ := w.backUp(n) // under new rules, it is in the middle of its undo
 					n = w.redeal(backup, cluster.RestoreConfig{Partitions: 3})
 					w.run(n, n, startOf("swamp.sender", "dry", "dry"))
 					w.end("a", ref)
@@ -78,7 +78,7 @@ func TestFloodedSaga(t *testing.T) {
 					if in.Status != history.Failed || in.Failure.Type != history.FailureFlooded {
 						t.Fatalf("it is %v: %+v", in.Status, in.Failure)
 					}
-					stays := edition < 2
+					stays := rules == oldRules
 					shown := slices.ContainsFunc(w.troublesAt("a"), func(t history.Trouble) bool { return t.Kind == history.TroubleToCheck })
 					if stays != (held.Load() != 0) || stays != (len(in.ToCheck) == 2) || stays != shown {
 						t.Errorf("%d are held, and %v named; in the overview: %t", held.Load(), in.ToCheck, shown)
@@ -89,5 +89,5 @@ func TestFloodedSaga(t *testing.T) {
 				})
 			})
 		}
-	}
+	})
 }

@@ -71,7 +71,7 @@ func TestOverview(t *testing.T) {
 			t.Error(got)
 		}
 		uses, err := q.liveNode().CodeInUse(q.within(time.Minute), "default")
-		if want := []history.CodeUse{{Name: "edition", Version: "2", Open: 1, Parked: 1, NoEdition: 1}, {Name: "puzzle", Open: 4}, {Name: "standing", Open: 5}}; err != nil || !slices.Equal(uses, want) {
+		if want := []history.CodeUse{{Name: "edition", Version: "2", Open: 1, Parked: 1, NoEdition: 1}, {Name: "puzzle", Open: 4, Edition2: 4}, {Name: "standing", Open: 5, Edition2: 5}}; err != nil || !slices.Equal(uses, want) {
 			t.Errorf("code in use: %+v, %v", uses, err)
 		}
 		top, err := q.liveNode().Instances(q.within(time.Minute), cluster.InstancesQuery{Hub: "default", Filter: history.Filter{TopLevel: true}})

@@ -58,7 +58,6 @@ func withPanickyShop(t *testing.T, test func(*testing.T, *panickyShop)) {
 }
 
 func (s *panickyShop) fill(r *reprise.Registry, program string) *reprise.Registry {
-	reprise.ParkOnPanic()(r)
 	var notes map[string]bool
 	note := func() {
 		if program == "bad" {
@@ -199,7 +198,6 @@ func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var repaired atomic.Bool
 		w.bind = func(r *reprise.Registry, _ string) {
-			reprise.ParkOnPanic()(r)
 			reprise.Bind(r, shopCharge, func(ctx context.Context, _ string) (string, error) {
 				if key := reprise.Attempt(ctx).Key; repaired.Load() {
 					return key, nil

@@ -23,6 +23,9 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
+// levelOfRelease03 is the format level of backups from before clusters could be paused.
+const levelOfRelease03 = 4
+
 // bindRehearsed binds code that notes each of its runs in a ledger. In the old cluster, the activities and the
 // operation never return, so a backup has them open.
 func bindRehearsed(ran *ledger, old bool) func(*reprise.Registry, string) {
@@ -89,7 +92,7 @@ func TestPausedRestore(t *testing.T) {
 		time.Sleep(20 * time.Minute) // the timer and the schedule are due
 
 		w.bind = bindRehearsed(&ran, false)
-		w.disks["x"], backup.FormatLevel = vfs.NewMem(), layout.RolloutLevel-1
+		w.disks["x"], backup.FormatLevel = vfs.NewMem(), levelOfRelease03
 		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Paused: true, Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +106,7 @@ func TestPausedRestore(t *testing.T) {
 		w.eventually(x, "the new nodes lead, too", func(d cluster.Description) bool { return len(d.Nodes) == 3 && spreadAsPreferred(d) })
 		time.Sleep(70 * time.Second) // the retention is over
 		w.everyNodeSays("reprise_cluster_paused", 1)
-		if d, err := y.Describe(w.within(time.Minute)); err != nil || !d.Paused || d.FormatLevel < layout.RolloutLevel {
+		if d, err := y.Describe(w.within(time.Minute)); err != nil || !d.Paused || d.FormatLevel < layout.OldestLevel {
 			t.Errorf("the cluster: %+v, %v", d, err)
 		}
 		if o, err := y.Overview(w.within(time.Minute), "idle"); err != nil || !strings.Contains(strings.Join(o.NodeProblems, " "), "cluster resume") {
@@ -155,7 +158,7 @@ func TestPausedRestore(t *testing.T) {
 	})
 }
 
-// A pause raises the format level. The schedules that release 0.3 has misread are corrected all the same.
+// A restore raises the format level. The schedules that release 0.3 has misread are corrected all the same.
 func TestPausedRestoreCorrectsSchedules(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const stored, misread = "10 0 1 12 5", "0 0 1 12 05" // only release 0.3 stores the second
@@ -174,7 +177,7 @@ func TestPausedRestoreCorrectsSchedules(t *testing.T) {
 				return row(key, bytes.ReplaceAll(value, []byte(stored), []byte(misread)))
 			})
 		}
-		w.disks["x"], backup.FormatLevel = vfs.NewMem(), layout.ScheduleLevel
+		w.disks["x"], backup.FormatLevel = vfs.NewMem(), levelOfRelease03
 		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Paused: true, Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}

@@ -264,6 +264,7 @@ func TestPoison(t *testing.T) {
 			text    string
 		}
 		var ends []end
+		var panicked []leader.InstanceRef
 		poison := func(name, id string, input any, status history.Status, failure, text string) {
 			ends = append(ends, end{w.launch(a, startOf(name, id, input)), status, failure, text})
 		}
@@ -277,7 +278,7 @@ func TestPoison(t *testing.T) {
 		poison("poison.deaf", "deaf", nil, history.Failed, "flooded", "events that it has not taken")
 		for i := range 3 {
 			at := func(name string) string { return fmt.Sprintf("%s-%d", name, i) }
-			poison("poison.panics", at("panic"), nil, history.Failed, "", "as if by accident")
+			panicked = append(panicked, w.launch(a, startOf("poison.panics", at("panic"), nil)))
 			poison("poison.explodes", at("explode"), nil, history.Failed, "", "index out of range [3] with length 0")
 			poison("poison.leaks", at("leak"), nil, history.Completed, "", "")
 			poison("poison.giant", at("giant-output"), "output", history.Failed, "", "at most 16777216")
@@ -324,6 +325,11 @@ func TestPoison(t *testing.T) {
 		time.Sleep(2 * time.Minute) // of the bubble's time
 		unwell := func(by *testNode, mostRuns int) {
 			t.Helper()
+			for _, ref := range panicked {
+				if in := w.status(by, ref); !strings.Contains(in.Parked, "as if by accident") {
+					t.Errorf("%s: %s parked %q", ref.ID, in.Status, in.Parked)
+				}
+			}
 			for _, ref := range stuck {
 				in := w.status(by, ref)
 				if !strings.Contains(in.Parked, "did not yield") || p.count("loop of "+string(ref.ID)) > mostRuns {

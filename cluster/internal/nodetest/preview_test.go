@@ -14,10 +14,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -41,11 +39,10 @@ type rehearsal struct {
 	ranAgain []string
 }
 
-func rehearse(t *testing.T, level int, f func(*testing.T, *rehearsal, *testNode)) {
+func rehearse(t *testing.T, f func(*testing.T, *rehearsal, *testNode)) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		w := &rehearsal{testCluster: c, ran: map[string]bool{}}
 		c.bind = w.bindScenes
-		c.configure = func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = level, -1 }
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
 		}
@@ -183,9 +180,9 @@ func (w *rehearsal) do(id string, action history.Action) error {
 }
 
 func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
+	rehearse(t, func(t *testing.T, w *rehearsal, n *testNode) {
 		want := map[string]string{ // !: it may have acted; ?: it is conditional
-			"fails": "bad", "coded": "bad-coded", "fallback": "bad-coded", "abandons": "good! bad", "grandparent": "bad",
+			"fails": "bad", "coded": "bad-coded", "fallback": "bad-coded", "abandons": "bad", "grandparent": "bad",
 			"goes on": "bad bad-coded? bad?",
 		}
 		plots := slices.Sorted(maps.Keys(want))
@@ -193,11 +190,21 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 		w.mu.Lock()
 		w.repaired = true
 		w.mu.Unlock()
-		w.preview("grandparent", history.Change{Action: history.Rewind}, "1 activity runs again", "1 result is kept", "2 sub-orchestrations are rewound")
+		plan := map[string]int{}
+		for _, s := range w.preview("grandparent", history.Change{Action: history.Rewind}).Plan.Steps {
+			plan[fmt.Sprint(s.Fate, " ", s.Reason)]++
+		}
+		if want := map[string]int{"run same-key": 1, "keep result-kept": 1, "run rewound": 2}; !maps.Equal(plan, want) {
+			t.Errorf("the plan has %v, want %v", plan, want)
+		}
 		var promised []string
 		for _, id := range plots {
 			var got []string
-			for _, r := range w.preview(id, history.Change{Action: history.Rewind}).RunsAgain {
+			rewind := history.Change{Action: history.Rewind}
+			if id == "goes on" { // its later steps replace none of those that have failed
+				rewind.Guard = decide(history.RunAgain, cueBad.Name(), cueCoded.Name(), scene.Name())
+			}
+			for _, r := range w.preview(id, rewind).RunsAgain {
 				promised = append(promised, fmt.Sprint(r.Instance, " ", r.Activity))
 				if r.MayHaveActed {
 					r.Activity += "!"
@@ -210,7 +217,8 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 			if strings.Join(got, " ") != want[id] {
 				t.Errorf("%s: %q run again, want %s", id, got, want[id])
 			}
-			w.must(w.do(id, history.Rewind))
+			_, err := n.Changer.Apply(w.within(time.Minute), rewind, refOf(id), requestNow("rewind", id))
+			w.must(err)
 			if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: refOf(id), Ended: true}); err != nil || in.Status != history.Completed {
 				t.Fatalf("%s: %v, %v", id, in.Status, err)
 			}
@@ -225,7 +233,7 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 }
 
 func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
+	rehearse(t, func(t *testing.T, w *rehearsal, n *testNode) {
 		rewind := history.Change{Action: history.Rewind}
 		w.play("parent", "fails locked", "parent of locked")
 		if p, err := w.preview("fails locked", rewind), w.do("fails locked", history.Rewind); err == nil || p.Refusal != preview.Sentences(err.Error()) {
@@ -235,6 +243,8 @@ func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
 		child := string(w.preview("parent", rewind).RunsAgain[0].Instance)
 		w.preview(child, rewind, `parent "parent" does not get`)
 		w.must(w.do(child, history.Purge))
+		w.preview("parent", rewind, "does not exist", "--allow-repeats")
+		rewind.Undone = allowRepeats
 		if p := w.preview("parent", rewind, "starts from the beginning"); !p.Incomplete {
 			t.Errorf("complete without the child: %+v", p)
 		}
@@ -245,7 +255,7 @@ func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
 
 // An action is refused exactly if it would leave the instance as it is.
 func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
+	rehearse(t, func(t *testing.T, w *rehearsal, n *testNode) {
 		each := func(f func(id, plot string, c history.Change)) {
 			for i, plot := range []string{"waits", "waits", "fails", "completes"} {
 				for _, action := range history.JobActions() {
@@ -287,7 +297,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 }
 
 func TestPreviewConsequences(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
+	rehearse(t, func(t *testing.T, w *rehearsal, n *testNode) {
 		w.play("locks", "back-off", "waiting parent", "grandparent")
 		ctx := w.within(time.Minute)
 		w.preview("locks", history.Change{Action: history.Terminate}, "locks are released")
@@ -314,7 +324,7 @@ func TestPreviewConsequences(t *testing.T) {
 		for _, c := range []struct {
 			task int32
 			want string
-		}{{9, "not a pending activity"}, {0, `Attempt 2 of "bad-later" begins when`}, {0, "not in a back-off"}} {
+		}{{9, "not a pending activity"}, {1, `Attempt 2 of "bad-later" begins when`}, {1, "not in a back-off"}} {
 			p, err := n.PreviewRetry(ctx, refOf("back-off"), c.task)
 			w.must(err)
 			err = n.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: refOf("back-off"), TaskID: c.task}})
@@ -326,7 +336,7 @@ func TestPreviewConsequences(t *testing.T) {
 }
 
 func TestDescribeEntity(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
+	rehearse(t, func(t *testing.T, w *rehearsal, n *testNode) {
 		stage, began, ctx := refOf(string(tally.Key("stage").ID())), time.Now(), w.within(time.Minute)
 		w.play("locks")
 		locked := time.Now()
@@ -359,18 +369,5 @@ func TestDescribeEntity(t *testing.T) {
 			t.Errorf("after the locks: %+v, %v", d, err)
 		}
 		w.preview(string(stage.ID), history.Change{Action: history.Purge}, "Operations wait")
-	})
-}
-
-func TestPreviewBeforeTheUpgrade(t *testing.T) {
-	rehearse(t, layout.ConsoleLevel-1, func(t *testing.T, w *rehearsal, n *testNode) {
-		w.play("fails", "locks")
-		if p := w.preview("fails", history.Change{Action: history.Rewind}, "upgraded"); p.Refusal != "" || !p.Incomplete {
-			t.Errorf("%+v", p)
-		}
-		w.preview("locks", history.Change{Action: history.Raise, Event: "item"}, "and gets it")
-		if d, err := n.DescribeEntity(w.within(time.Minute), refOf(string(tally.Key("stage").ID()))); err != nil || d.LockedBy != "locks" || !d.Incomplete {
-			t.Errorf("%+v, %v", d, err)
-		}
 	})
 }

@@ -104,6 +104,19 @@ func (p *puppet) next() *dt.WorkItem {
 	}
 }
 
+// workerGrace is how long a worker that has disconnected may still answer.
+const workerGrace = 30 * time.Second
+
+// nextAfterGrace returns the next item, which must wait for the grace of a worker that has just left.
+func (p *puppet) nextAfterGrace() *dt.WorkItem {
+	p.t.Helper()
+	p.getsNothing()
+	p.getsNothing()
+	p.getsNothing()
+	pass(5 * time.Second)
+	return p.next()
+}
+
 func (p *puppet) getsNothing() {
 	p.t.Helper()
 	select {

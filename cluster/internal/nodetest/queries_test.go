@@ -109,7 +109,7 @@ func TestQueriesThroughCrashes(t *testing.T) {
 			t.Errorf("nobody: %v", err)
 		}
 		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: req.Instance})
-		if err != nil || in.HistoryEvents > 2*count+3 {
+		if err != nil || in.HistoryEvents > 2*count+4 {
 			t.Errorf("%d events of history for %d items, %v", in.HistoryEvents, count, err)
 		}
 	})

@@ -27,7 +27,6 @@ var (
 )
 
 func bindExportRun(r *reprise.Registry, release string) {
-	reprise.ParkOnPanic()(r)
 	reprise.Bind(r, exportRun, func(o *reprise.Orchestration, mode string) (string, error) {
 		switch mode {
 		case "idle":
@@ -184,18 +183,13 @@ func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
 func TestRunsShowTheReleaseOfANode(t *testing.T) {
 	for _, c := range []struct {
 		program string
-		level   int
 		want    string
-		refusal error
 	}{
-		{"0123456789abcdef0123456789abcdef01234567\n", history.EditionLevel, "Completed 0123456789ab[] #1:0123456789ab", nil},
-		{"", history.EditionLevel, "Completed []", nil},
-		{"v1", history.EffectsLevel, "Completed []", cluster.ErrNeedsUpgrade},
+		{"0123456789abcdef0123456789abcdef01234567\n", "Completed 0123456789ab[] #1:0123456789ab"},
+		{"", "Completed []"},
 	} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.release(c.level)
-			atLevel := w.configure
-			w.configure = func(cfg *cluster.Config) { atLevel(cfg); cfg.Program = c.program }
+			w.configure = func(cfg *cluster.Config) { cfg.Program = c.program }
 			w.bind = func(r *reprise.Registry, node string) {
 				if node == "n1" {
 					bindExportRun(r, "")
@@ -211,8 +205,8 @@ func TestRunsShowTheReleaseOfANode(t *testing.T) {
 			for _, id := range ids {
 				w.showsReleases(id, c.want)
 			}
-			if _, err := w.rewindRelease("v1"); !errors.Is(err, c.refusal) {
-				t.Errorf("a job at level %d: got %v, want %v", c.level, err, c.refusal)
+			if _, err := w.rewindRelease("v1"); err != nil {
+				t.Errorf("a job for a release: %v", err)
 			}
 		})
 	}

@@ -35,11 +35,11 @@ func TestRepairActivities(t *testing.T) {
 		bankWorks.write("yes")
 		activity := func(task int32) leader.PendingActivity { return leader.PendingActivity{Instance: ref, TaskID: task} }
 		who := leader.RequestIdentity{ID: "r", Sent: time.Now()}
-		if err := w.nodes["a"].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(0), Identity: who}); err != nil {
+		if err := w.nodes["a"].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(1), Identity: who}); err != nil {
 			t.Fatal(err)
 		}
 		who.ID = "s"
-		if err := w.nodes["c"].Resolve(w.within(time.Minute), leader.ResolveRequest{Activity: activity(1), Result: history.Payload(`"by hand"`), Identity: who}); err != nil {
+		if err := w.nodes["c"].Resolve(w.within(time.Minute), leader.ResolveRequest{Activity: activity(2), Result: history.Payload(`"by hand"`), Identity: who}); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
@@ -48,7 +48,7 @@ func TestRepairActivities(t *testing.T) {
 		}
 		for _, n := range []string{"a", "c"} {
 			who.ID = "late " + n
-			err := w.nodes[n].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(0), Identity: who})
+			err := w.nodes[n].RetryNow(w.within(time.Minute), leader.RetryNowRequest{Activity: activity(1), Identity: who})
 			if !errors.Is(err, leader.ErrStale) || !strings.Contains(err.Error(), "it is not pending") {
 				t.Errorf("by way of %s: %v", n, err)
 			}

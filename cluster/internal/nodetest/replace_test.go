@@ -15,7 +15,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/history"
 )
 
 // replacing is a cluster of a, b and c with one completed run.
@@ -377,19 +376,5 @@ func TestReplaceKeepsTheOnlyVoter(t *testing.T) {
 		w.order("a")
 		w.supervise("a")
 		w.until("a has new replicas", func() bool { return !w.keepsOldStores("a") && len(w.nodes["a"].groups()) == 5 })
-	})
-}
-
-func TestReplaceNeedsItsFormatLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, c *testCluster) {
-		w := replacing{c, c.start("a", 3)}
-		w.start("c", 3)
-		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
-		w.start("b", 3)
-		w.identities("c")
-		w.refuses("c", cluster.ErrNeedsUpgrade, "move the data directory of c away")
-		w.spoilState("b")
-		w.ready()
-		w.refuses("c", cluster.ErrReplaceRefused, "b has damaged files")
 	})
 }

@@ -26,19 +26,30 @@ type quietRuns struct {
 	turns  atomic.Int64 // of the wrong releases
 }
 
-func newQuietRuns(w *testCluster) *quietRuns {
-	q := &quietRuns{testCluster: w}
-	s := w.sdkWorker("n2", python, onlyNaps)
-	q.deploy(python, nil)
-	for _, node := range []string{"n1", "n2", "n3"} {
-		q.refs = append(q.refs, w.submit(startOf("naps", w.idLedBy(node, "order"), naps{1, 3 * time.Second})))
+// withQuietRuns restores runs that got stuck in their first or second step, when task hubs did not park code that does
+// not fit. No worker is connected.
+func withQuietRuns(t *testing.T, step int, f func(*testing.T, *testCluster, *quietRuns)) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *cluster.Config) { c.WorkerStepTimeout = stepTimeout }
+		w.restoreOld(fmt.Sprint("level7-quiet-in-step-", step), "n1", "n2", "n3")
+		q := &quietRuns{testCluster: w}
+		list, err := w.nodes["n1"].Instances(w.within(time.Minute), cluster.InstancesQuery{Hub: "default"})
+		if q.must(err); len(list.Instances) != 3*step {
+			t.Fatalf("the backup has the runs %+v", list.Instances)
+		}
+		for _, in := range list.Instances {
+			q.refs = append(q.refs, in.Ref)
+		}
+		f(t, w, q)
+	})
+}
+
+// keepOne terminates all runs but the first.
+func (q *quietRuns) keepOne() {
+	for _, ref := range q.refs[1:] {
+		q.must(q.nodes["n1"].Terminate(q.within(time.Minute), leader.TerminateRequest{Instance: ref}))
 	}
-	w.until("the activities run", func() bool { return s.activities() == len(q.refs) })
-	q.deploy(python, errors.New("lost by the SDK"))
-	for _, ref := range q.refs {
-		w.until("the run is quiet", func() bool { return w.status(w.nodes["n1"], ref).Quiet })
-	}
-	return q
+	q.refs = q.refs[:1]
 }
 
 // deploy replaces the worker for turns. If wrong is set, its code ends with that before its first step.
@@ -64,10 +75,6 @@ func (q *quietRuns) must(err error) {
 	}
 }
 
-func (q *quietRuns) useEdition2() {
-	q.must(q.nodes["n1"].SetTaskHub(q.within(time.Minute), "default", &history.HubSettings{Edition: 2}))
-}
-
 // stayFor checks that the runs do not change for a while, and how many turns a wrong release gets meanwhile.
 func (q *quietRuns) stayFor(d time.Duration, turns int) {
 	q.t.Helper()
@@ -87,16 +94,14 @@ func (q *quietRuns) stayFor(d time.Duration, turns int) {
 }
 
 func TestQuietRunsContinueAfterARollback(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q := newQuietRuns(w)
-		w.tells(time.Second, q.refs[0], "its last turn with no action", "roll it back", "--edition 2")
-		q.stayFor(sweepTime, 0)
+	withQuietRuns(t, 1, func(t *testing.T, w *testCluster, q *quietRuns) {
+		q.deploy(python, errors.New("lost by the SDK"))
+		w.tells(time.Second, q.refs[0], "its last turn with no action", "roll it back")
 		counts, err := w.nodes["n1"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: "default", By: history.GroupByCause})
 		if q.must(err); len(counts.Groups) > 0 {
 			t.Errorf("the runs count as waiting for %v", counts.Groups)
 		}
 
-		q.useEdition2()
 		q.stayFor(2*sweepTime, 2*len(q.refs)) // only once, with the whole history and the cut one
 		q.deploy(javaScript, errors.New("this SDK reports it"))
 		q.stayFor(sweepTime, len(q.refs))
@@ -111,9 +116,7 @@ func TestQuietRunsContinueAfterARollback(t *testing.T) {
 }
 
 func TestQuietRunsContinueWithANewLeader(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q := newQuietRuns(w)
-		q.useEdition2()
+	withQuietRuns(t, 1, func(t *testing.T, w *testCluster, q *quietRuns) {
 		q.deploy(python, nil)
 		w.crash("n3")
 		w.allComplete(2*sweepTime, q.refs...)
@@ -121,9 +124,8 @@ func TestQuietRunsContinueWithANewLeader(t *testing.T) {
 }
 
 func TestQuietRunsContinueAfterARestart(t *testing.T) {
-	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		q, nodes := newQuietRuns(w), []string{"n1", "n2", "n3"}
-		q.useEdition2()
+	withQuietRuns(t, 1, func(t *testing.T, w *testCluster, q *quietRuns) {
+		nodes := []string{"n1", "n2", "n3"}
 		for _, node := range nodes {
 			w.crash(node)
 		}

@@ -24,6 +24,15 @@ var (
 	clamp    = reprise.NewOrchestrator[reprise.None, string]("clamp")
 )
 
+// decide returns a guard with one choice for the steps with these names.
+func decide(choice history.Choice, steps ...string) *history.Guard {
+	g := &history.Guard{}
+	for _, step := range steps {
+		g.Decisions = append(g.Decisions, history.Decision{Choice: choice, Step: step})
+	}
+	return g
+}
+
 // workshop assembles bicycles. While it is broken, some steps fail.
 type workshop struct {
 	*testCluster
@@ -107,7 +116,7 @@ func (w *workshop) bindWorkshop(r *reprise.Registry, _ string) {
 		bug := w.broken
 		w.mu.Unlock()
 		if bug {
-			panic("a bug")
+			return "", errors.New("a bug")
 		}
 		return assemble.Call(o, "fork")
 	})
@@ -228,11 +237,12 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 		w.broken = false
 		w.mu.Unlock()
 		began := time.Now()
+		independent := decide(history.RunAgain, assemble.Name()) // no later step of the parcel has replaced its label
 		for _, c := range []struct {
 			id, output string
 			err        error
 		}{{"parcel", "113", nil}, {"hasty", `"fork"`, nil}, {"clamp", "", leader.ErrNotRewindable}} {
-			if err := node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref(c.id)}); !errors.Is(err, c.err) {
+			if err := node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref(c.id), Guard: independent}); !errors.Is(err, c.err) {
 				t.Errorf("rewind %s: %v, want %v", c.id, err, c.err)
 			}
 			if in := end(c.id); string(in.Output) != c.output {

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -55,80 +54,86 @@ func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		scripts    []string // the code at first, and at each rewind
-		oldLevel   bool
+		guard      *history.Guard
 		inputBytes int
-		children   int // all of them must complete
+		children   int // all of them must end
 		left       int // after a recursive purge
+		// Under new rules, a failure cancels the open children. So many stay canceled, because no rewind asks for them.
+		canceled int
+		// Under new rules, a child is canceled before it begins. A preview cannot tell it from one that was purged.
+		neverBegins bool
 	}{
-		{name: "completed and failed", scripts: []string{"coded completes fails", "coded completes fails"}, children: 2},
+		{name: "completed and failed", scripts: []string{"coded completes fails", "coded completes fails"}, guard: decide(history.RunAgain, cueCoded.Name()), children: 2},
 		{name: "running", scripts: []string{"slow bug", "step slow"}, children: 1},
 		{name: "detached", scripts: []string{"detach bug", "step detach+tell"}, children: 1, left: 1},
 		{name: "equal", scripts: []string{"completes completes bug", "step completes completes completes"}, children: 3},
-		{name: "number taken", scripts: []string{"completes bug", "slow completes bug", "step completes slow"}, children: 2},
+		{name: "number taken", scripts: []string{"completes bug", "slow completes bug", "step completes slow"}, neverBegins: true, children: 2},
 		{name: "second rewind", scripts: []string{"completes bug", "bug", "step completes"}, children: 1},
-		{name: "dropped", scripts: []string{"completes detach+tell bug", "step"}, children: 2, left: 1},
+		{name: "dropped", scripts: []string{"completes detach+tell bug", "step"}, guard: decide(history.Ignore, scene.Name(), item.Name()), canceled: 1, children: 2, left: 1},
 		{name: "large input", scripts: []string{"completes bug", "step completes"}, inputBytes: 9 << 20, children: 1},
-		{name: "old level", scripts: []string{"completes bug", "step completes"}, oldLevel: true, children: 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, tc *testCluster) {
-				w := &rehearsal{testCluster: tc, ran: map[string]bool{}}
-				var release atomic.Int32
-				w.bind = func(r *reprise.Registry, node string) {
-					w.bindScenes(r, node)
-					reprise.Bind(r, shifting, func(o *reprise.Orchestration, _ string) (int, error) {
-						//reprisevet:ignore the test changes the code before each rewind
-						return runSteps(o, c.scripts[release.Load()])
-					})
-				}
-				if c.oldLevel {
-					w.configure = func(c *cluster.Config) { c.FormatLevel = layout.KeptChildLevel - 1 }
-				}
-				w.start("a", 1)
-				w.ready()
-				n := w.nodes["a"]
-				w.launch(n, startOf(shifting.Name(), "root", strings.Repeat("x", c.inputBytes)))
-				for range c.scripts[1:] {
-					time.Sleep(6 * time.Second) // of the bubble's time
-					w.mu.Lock()
-					w.repaired = true
-					w.mu.Unlock()
-					release.Add(1)
-					if !c.oldLevel {
-						if p, err := n.Preview(w.within(time.Minute), refOf("root"), history.Change{Action: history.Rewind}); err != nil || p.Incomplete {
+			underEachRules(t, func(t *testing.T, rules rules) {
+				bubble(t, func(t *testing.T, tc *testCluster) {
+					w := &rehearsal{testCluster: tc, ran: map[string]bool{}}
+					w.options = rules.options()
+					var release atomic.Int32
+					w.bind = func(r *reprise.Registry, node string) {
+						w.bindScenes(r, node)
+						reprise.Bind(r, shifting, func(o *reprise.Orchestration, _ string) (int, error) {
+							//reprisevet:ignore the test changes the code before each rewind
+							return runSteps(o, c.scripts[release.Load()])
+						})
+					}
+					w.start("a", 1)
+					w.ready()
+					n := w.nodes["a"]
+					w.launch(n, startOf(shifting.Name(), "root", strings.Repeat("x", c.inputBytes)))
+					for range c.scripts[1:] {
+						time.Sleep(6 * time.Second) // of the bubble's time
+						w.mu.Lock()
+						w.repaired = true
+						w.mu.Unlock()
+						release.Add(1)
+						rewind := history.Change{Action: history.Rewind, Guard: c.guard}
+						if p, err := n.Preview(w.within(time.Minute), refOf("root"), rewind); err != nil || p.Incomplete && !(c.neverBegins && rules == newRules) {
 							t.Errorf("preview: %+v, %v", p, err)
 						}
+						_, err := n.Changer.Apply(w.within(time.Minute), rewind, refOf("root"), requestNow("rewind", release.Load()))
+						w.must(err)
 					}
-					w.must(w.do("root", history.Rewind))
-				}
-				time.Sleep(10 * time.Second)
-				w.wantCompleted(1 + c.children)
-				purged, err := n.Purge(w.within(time.Minute), leader.PurgeRequest{Instance: refOf("root"), Identity: requestNow(history.Purge, "root")}, true)
-				if err != nil || int(purged) != 1+c.children-c.left {
-					t.Errorf("%d were purged, %v", purged, err)
-				}
-				w.wantCompleted(c.left)
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				if slices.ContainsFunc(w.ranAgain, func(s string) bool { return strings.HasSuffix(s, " good") }) {
-					t.Errorf("these ran again: %q", w.ranAgain)
-				}
+					time.Sleep(10 * time.Second)
+					canceled := 0
+					if rules == newRules {
+						canceled = c.canceled
+					}
+					w.wantEnded(1+c.children-canceled, canceled)
+					purged, err := n.Purge(w.within(time.Minute), leader.PurgeRequest{Instance: refOf("root"), Identity: requestNow(history.Purge, "root")}, true)
+					if err != nil || int(purged) != 1+c.children-c.left {
+						t.Errorf("%d were purged, %v", purged, err)
+					}
+					w.wantEnded(c.left, 0)
+					w.mu.Lock()
+					defer w.mu.Unlock()
+					if slices.ContainsFunc(w.ranAgain, func(s string) bool { return strings.HasSuffix(s, " good") }) {
+						t.Errorf("these ran again: %q", w.ranAgain)
+					}
+				})
 			})
 		})
 	}
 }
 
-// wantCompleted checks the number of instances, and that all have completed.
-func (w *rehearsal) wantCompleted(want int) {
+// wantEnded checks how many instances have completed and were canceled, and that there are no others.
+func (w *rehearsal) wantEnded(completed, canceled int) {
 	w.t.Helper()
 	list, err := w.nodes["a"].Instances(w.within(time.Minute), cluster.InstancesQuery{Hub: "default"})
 	w.must(err)
-	if len(list.Instances) != want {
-		w.t.Errorf("%d instances, want %d", len(list.Instances), want)
-	}
+	got := map[history.Status]int{}
 	for _, in := range list.Instances {
-		if in.Status != history.Completed {
-			w.t.Errorf("%s is %s", in.Ref.ID, in.Status)
-		}
+		got[in.Status]++
+	}
+	if got[history.Completed] != completed || got[history.Canceled] != canceled || len(list.Instances) != completed+canceled {
+		w.t.Errorf("the instances are %v, want %d completed and %d canceled", got, completed, canceled)
 	}
 }

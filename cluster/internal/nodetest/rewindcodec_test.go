@@ -20,7 +20,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -68,7 +67,8 @@ var (
 type till struct {
 	*testCluster
 	codec   keyRing
-	scripts []string // the steps at first, and after each rewind
+	scripts []string       // the steps at first, and after each rewind
+	guard   *history.Guard // for each rewind
 	release atomic.Int32
 	without string         // a node that has no code for orders
 	done    map[string]int // successes by step; guarded by mu, like the fields below
@@ -200,7 +200,9 @@ func (w *till) wantEnd(ref leader.InstanceRef, want history.Status) {
 // rewind deploys the next script and the next key, and rewinds the order.
 func (w *till) rewind(ref leader.InstanceRef) {
 	w.t.Helper()
-	p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind})
+	// The code reaches the later steps only after the gate, and none of them replaces it.
+	guard := w.guard.With(history.Decision{Choice: history.RunAgain, Step: tillGate.Name()})
+	p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind, Guard: guard})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -208,7 +210,7 @@ func (w *till) rewind(ref leader.InstanceRef) {
 		w.t.Errorf("the preview says that these run again: %+v", others)
 	}
 	w.codec.newest.Add(1)
-	if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: requestNow("rewind", w.release.Add(1))}); err != nil {
+	if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: guard, Identity: requestNow("rewind", w.release.Add(1))}); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -244,6 +246,11 @@ func (w *till) restart() {
 const everyStep = "charge:1 charge:1 charge:2 child:1 child:1 named:1 detach:1 send:1 signal:1 signal:1 call:1 flaky:1"
 
 func TestRewindWithARandomNonce(t *testing.T) {
+	guards := map[string]*history.Guard{
+		"other inputs":  decide(history.Ignore, tillCharge.Name(), tillChild.Name(), tillEnter.Name()),
+		"tries":         decide(history.RunAgain, tillCharge.Name()),
+		"between tries": decide(history.RunAgain, tillCharge.Name()),
+	}
 	for _, c := range []struct {
 		name    string
 		scripts []string
@@ -260,22 +267,21 @@ func TestRewindWithARandomNonce(t *testing.T) {
 		{"tries of children and calls", slices.Repeat([]string{"flakychild:1 flakycall:1 gate flakychild:2 flakycall:2"}, 3), "flakychild:1 flakychild:2 flakycall:1 flakycall:2"},
 		{"between tries", []string{"flaky:1 down:3 sleep gate", "flaky:1 down:3 sleep gate"}, "flaky:1 down:3"},
 	} {
-		for _, level := range []int{layout.RolloutLevel - 1, layout.RolloutLevel} {
-			t.Run(fmt.Sprint(c.name, " at level ", level), func(t *testing.T) {
-				bubble(t, func(t *testing.T, tc *testCluster) {
-					w := newTill(tc, c.scripts...)
-					w.configure = func(c *cluster.Config) { c.FormatLevel, c.Partitions = level, 1 }
-					w.start("a", 1)
-					w.ready()
-					ref := w.open("order")
-					for w.rewind(ref); !w.repaired(); w.rewind(ref) {
-						w.wantEnd(ref, history.Failed)
-					}
-					w.wantEnd(ref, history.Completed)
-					w.wantDone(c.want)
-				})
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, tc *testCluster) {
+				w := newTill(tc, c.scripts...)
+				w.guard = guards[c.name]
+				w.configure = func(c *cluster.Config) { c.Partitions = 1 }
+				w.start("a", 1)
+				w.ready()
+				ref := w.open("order")
+				for w.rewind(ref); !w.repaired(); w.rewind(ref) {
+					w.wantEnd(ref, history.Failed)
+				}
+				w.wantEnd(ref, history.Completed)
+				w.wantDone(c.want)
 			})
-		}
+		})
 	}
 }
 
@@ -322,7 +328,7 @@ func TestRewindAndForkThroughACrash(t *testing.T) {
 			}
 		}
 		w.codec.newest.Add(1)
-		fork := cluster.ForkRequest{Instance: ref, Event: int64(last), As: "fork", Execution: startOf("", "fork", nil).Execution, Identity: requestNow("fork")}
+		fork := cluster.ForkRequest{Instance: ref, Undone: allowRepeats, Event: int64(last), As: "fork", Execution: startOf("", "fork", nil).Execution, Identity: requestNow("fork")}
 		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,6 @@ func TestGuardedRewindReadsTheClockAgain(t *testing.T) {
 			_, err := shipped.Await(o)
 			return errors.Join(err, mailErr)
 		}, "ship 1")
-		s.isRefusedWithoutGuard()
 		s.plans(history.PlanProposed, "ship same-key, pay result-kept, mail unclaimed")
 		s.rewind()
 		s.completes("pay order, mail invoice, ship 1")
@@ -57,7 +56,6 @@ func (s *outlet) ships(parcels string) outletCode {
 func TestGuardedRewindOfOneFailureInAMap(t *testing.T) {
 	inEachOutlet(t, func(s *outlet) {
 		s.fails(s.ships("1 22 333 4444"), "ship 1")
-		s.isRefusedWithoutGuard()
 		s.plans(history.PlanProposed, "ship same-key, ship result-kept, ship unclaimed, ship unclaimed")
 		s.rewind()
 		s.completes("ship 22, ship 333, ship 4444, ship 1, mail report")
@@ -69,7 +67,6 @@ func TestGuardedRewindOfAllSlotsOfAMap(t *testing.T) {
 	for _, changed := range []bool{false, true} {
 		inEachOutlet(t, func(s *outlet) {
 			s.fails(s.ships("1 22 333 4444"), "ship 1", "ship 22")
-			s.isRefusedWithoutGuard()
 			s.plans(history.PlanProposed, plan)
 			if changed {
 				s.deploy(s.ships("1 22 333 other"))
@@ -99,11 +96,10 @@ func TestGuardedRedoBeforeAnUnchangedReceipt(t *testing.T) {
 			}
 			return s.call(o, "ship", "1")
 		}, "ship 1")
-		if p := s.preview(s.guard); !slices.Equal(p.Objections, []history.Objection{history.ObjectionUndone}) {
+		if p := s.preview(); !slices.Equal(p.Objections, []history.Objection{history.ObjectionUndone}) {
 			s.t.Fatalf("without a choice, the objections are %v", p.Objections)
 		}
 		s.undone = history.RedoUndone
-		s.isRefusedWithoutGuard()
 		s.plans(history.PlanProposed, "pay new-key, mail unclaimed, ship same-key, refund undo-forgotten")
 		s.rewind()
 		s.completes("pay order, mail receipt, refund order, pay order, ship 1")
@@ -124,7 +120,6 @@ func TestGuardedRewindAfterAnotherCardHasPaid(t *testing.T) {
 			}
 			return nil
 		}, "pay A", "ship 1")
-		s.isRefusedWithoutGuard()
 		s.plans(history.PlanProposed, "pay same-key, pay unclaimed, ship same-key")
 		s.undone = s.undone.AllowRepeats() // that does not switch the guard off
 		s.rewind()
@@ -184,8 +179,7 @@ type outlet struct {
 }
 
 type outletKind struct {
-	edition  int
-	guard    *history.Guard
+	rules    rules
 	onWorker bool
 	calls    []reprise.ActivityOption // for [outlet.call]
 }
@@ -200,14 +194,14 @@ var (
 func inEachOutlet(t *testing.T, test func(*outlet)) {
 	local := []reprise.ActivityOption{reprise.Local()}
 	for name, kind := range map[string]outletKind{
-		"embedded":              {edition: 2},
-		"edition 1 on a worker": {edition: 1, guard: &history.Guard{}, onWorker: true},
-		"local on a worker":     {edition: 2, onWorker: true, calls: local},
+		"embedded":              {},
+		"old rules on a worker": {rules: oldRules, onWorker: true},
+		"local on a worker":     {onWorker: true, calls: local},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, func(_ *testing.T, w *testCluster) {
-				w.bindsNothing, w.options = kind.onWorker, []reprise.RegistryOption{reprise.Edition(kind.edition)}
+				w.bindsNothing, w.options = kind.onWorker, kind.rules.options()
 				test(&outlet{testCluster: w, outletKind: kind, keys: map[string]bool{}})
 			})
 		})
@@ -266,7 +260,7 @@ func (s *outlet) deploy(code outletCode) {
 	if s.worker != nil {
 		s.worker.stop()
 	}
-	r := reprise.NewRegistry(reprise.Edition(s.edition), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+	r := reprise.NewRegistry(append(s.rules.options(), reprise.WithLogger(slog.New(slog.DiscardHandler)))...)
 	s.bind(r, "")
 	s.worker = s.goWorker(release, "n1", r, func(c *goworker.Config) { c.Program = release })
 }
@@ -314,9 +308,9 @@ func (s *outlet) fails(code outletCode, down ...string) {
 // rewind kills the leader as soon as it has accepted the request, and then repeats that, like a client without an answer.
 func (s *outlet) rewind(decisions ...history.Decision) {
 	s.t.Helper()
-	req := leader.RewindRequest{Instance: outletOrder, Undone: s.undone, Guard: s.guard, Identity: requestNow(s.newName())}
+	req := leader.RewindRequest{Instance: outletOrder, Undone: s.undone, Identity: requestNow(s.newName())}
 	if len(decisions) > 0 {
-		req.Guard = s.guard.With(decisions...)
+		req.Guard = &history.Guard{Decisions: decisions}
 	}
 	name := s.leaderOfOrder()
 	if err := s.nodes[name].Rewind(s.within(time.Minute), req); err != nil {
@@ -328,29 +322,19 @@ func (s *outlet) rewind(decisions ...history.Decision) {
 	}
 }
 
-func (s *outlet) preview(g *history.Guard) *history.Plan {
+func (s *outlet) preview() *history.Plan {
 	s.t.Helper()
-	p, err := s.nodes["n1"].Preview(s.within(time.Minute), outletOrder, history.Change{Action: history.Rewind, Undone: s.undone, Guard: g})
+	p, err := s.nodes["n1"].Preview(s.within(time.Minute), outletOrder, history.Change{Action: history.Rewind, Undone: s.undone})
 	if err != nil || p.Plan == nil {
 		s.t.Fatalf("there is no plan: %+v, %v", p, err)
 	}
 	return p.Plan
 }
 
-func (s *outlet) isRefusedWithoutGuard() {
-	s.t.Helper()
-	if s.edition > 1 {
-		return
-	}
-	if p := s.preview(nil); !slices.Equal(p.Objections, []history.Objection{history.ObjectionUnguarded}) {
-		s.t.Errorf("without a guard, the objections are %v", p.Objections)
-	}
-}
-
 // plans checks the name and the reason of each step.
 func (s *outlet) plans(stage history.PlanStage, want string) *history.Plan {
 	s.t.Helper()
-	p := s.preview(s.guard)
+	p := s.preview()
 	var steps []string
 	for _, step := range p.Steps {
 		steps = append(steps, fmt.Sprint(step.Name, " ", step.Reason))
@@ -364,7 +348,7 @@ func (s *outlet) plans(stage history.PlanStage, want string) *history.Plan {
 // parks checks that the order parks, and that a new leader changes nothing about that.
 func (s *outlet) parks(plan, effects string) *history.Plan {
 	s.t.Helper()
-	s.until("the order is parked", func() bool { return s.preview(s.guard).Stage == history.PlanParked })
+	s.until("the order is parked", func() bool { return s.preview().Stage == history.PlanParked })
 	s.killAndStart(s.leaderOfOrder())
 	time.Sleep(3 * time.Second) // of simulated time, until the worker is back, and has tried it again
 	s.hasEffects(effects)

@@ -5,7 +5,7 @@ package nodetest
 import (
 	"context"
 	"errors"
-	"strings"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,23 +13,22 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// The order fails below the level of notes, so only a replay can tell what was undone.
+// The order has failed below the level of notes, after "pay", "mail" and "refund". So only a replay can tell what
+// was undone.
 func TestRewindOfAnOldSaga(t *testing.T) {
 	do, refund := reprise.NewActivity[string, string]("do"), reprise.NewActivity[string, string]("refund")
 	refunding := reprise.NewOrchestrator[reprise.None, string]("refunding")
 	bubble(t, func(t *testing.T, w *testCluster) {
-		broken, keys, effects := true, map[string]bool{}, "" // guarded by mu
+		// The service knows the keys of the steps so far.
+		key := fmt.Sprintf("default/order/%s/", startOf("refunding", "order", nil).Execution)
+		keys, effects := map[string]bool{key + "0": true, key + "1": true, key + "3": true}, " pay mail refund" // guarded by mu
 		act := func(ctx context.Context, what string) (string, error) {
 			key := reprise.Attempt(ctx).Key
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			if broken && what == "ship" {
-				return "", errors.New("no truck")
-			}
 			if !keys[key] {
 				keys[key], effects = true, effects+" "+what
 			}
@@ -54,12 +53,7 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 				return do.Call(o, "ship")
 			})
 		}
-		w.release(layout.EffectsLevel - 1)
-		names := strings.Fields("a b c")
-		for _, name := range names {
-			w.start(name, 3)
-		}
-		w.ready()
+		w.restoreOld("level5-saga", "a", "b", "c")
 		ref := leader.InstanceRef{Hub: "default", ID: "order"}
 		ends := func(want history.Status) {
 			if got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || got.Status != want {
@@ -71,17 +65,7 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 				t.Fatalf("rewind with %q: %v, want %v", choice, err, want)
 			}
 		}
-		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("refunding", "order", nil)); err != nil {
-			t.Fatal(err)
-		}
 		ends(history.Failed)
-		rewind(history.RedoUndone, cluster.ErrNeedsUpgrade)
-		for _, name := range names {
-			w.upgrade(name, layout.EffectsLevel)
-		}
-		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
 		changed.Store(true)
 		fork := cluster.ForkRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
 		rewind("", leader.ErrNotRewindable)
@@ -98,9 +82,6 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		}
 		rewind("", leader.ErrNotRewindable)
 		rewind("again", leader.ErrInvalid)
-		w.mu.Lock()
-		broken = false
-		w.mu.Unlock()
 		rewind(history.RedoUndone, nil)
 		w.crash("b")
 		ends(history.Completed)
@@ -112,13 +93,14 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 	})
 }
 
-// Below the level of notes, the reply to a canceled call is dropped.
+// Below the level of notes, the reply to a canceled call was dropped.
 func TestRewindAfterADroppedReply(t *testing.T) {
 	till := reprise.NewEntity[int]("till")
 	pay := reprise.NewOperation[int, int](till, "pay")
 	paying := reprise.NewOrchestrator[reprise.None, int]("paying")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var paid atomic.Int32
+		paid.Store(1) // as in the backup
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, pay, func(_ *reprise.EntityContext, sum *int, n int) (int, error) {
 				*sum += n
@@ -130,22 +112,7 @@ func TestRewindAfterADroppedReply(t *testing.T) {
 				return 0, errors.New("sorry")
 			})
 		}
-		w.release(layout.EffectsLevel - 1)
-		names := strings.Fields("a b c")
-		for _, name := range names {
-			w.start(name, 3)
-		}
-		w.ready()
-		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("paying", "order", nil)); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second) // of simulated time, until the steps so far have ended
-		for _, name := range names {
-			w.upgrade(name, layout.EffectsLevel)
-		}
-		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
+		w.restoreOld("level5-dropped-reply", "a", "b", "c")
 		rewind := func(choice history.Undone, want error, sum int32) {
 			err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: leader.InstanceRef{Hub: "default", ID: "order"}, Undone: choice})
 			if time.Sleep(time.Second); !errors.Is(err, want) || paid.Load() != sum { // of simulated time, until the steps so far have ended

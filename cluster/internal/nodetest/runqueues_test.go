@@ -16,7 +16,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
@@ -176,43 +175,6 @@ func TestQueueThroughRestore(t *testing.T) {
 		time.Sleep(2 * testDeathDelay) // until the old members are forgotten
 		n := w.restore("new", backup)
 		w.checkLodgers(n, runs)
-	})
-}
-
-// Below the format level of queues, no run starts without its limit.
-func TestQueueNeedsItsLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindLodgers
-		w.release(layout.RolloutLevel - 1)
-		a := w.start("a", 1)
-		w.ready()
-		spec := schedule.Spec{Name: "s", Cron: "@yearly", Target: schedule.Target{Orchestration: lodger.Name()}, Tags: lodgerStart(2).Tags}
-		_, err := w.schedule(a, schedule.Command{Action: schedule.Create, Spec: &spec}, spec.Name)
-		refusals := []error{err}
-		for i := range 3 {
-			_, started := a.StartInstance(w.within(time.Minute), lodgerStart(i))
-			_, executed := a.Execute(w.within(time.Minute), lodgerStart(i))
-			refusals = append(refusals, started, executed)
-		}
-		for i, err := range refusals {
-			if !errors.Is(err, cluster.ErrNeedsUpgrade) {
-				t.Errorf("request %d: %v", i, err)
-			}
-		}
-		parent := lodgerStart(3)
-		w.mustStart(parent)
-		time.Sleep(time.Minute) // much longer than its child takes
-		if in := w.status(a, parent.Instance); in.Status.Ended() {
-			t.Fatalf("the parent is %v", in.Status)
-		}
-
-		w.upgrade("a", layout.RolloutLevel)
-		a = w.nodes["a"]
-		if _, err := a.UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		w.untilStatus(string(parent.Instance.ID), history.Completed)
-		w.run(a, a, lodgerStart(1))
 	})
 }
 

@@ -90,7 +90,7 @@ func TestRestoredScheduleBillsNothingTwice(t *testing.T) {
 		var mu sync.Mutex // guards billed
 		billed := map[string]time.Duration{}
 		first := time.Now().Truncate(period).Add(period)
-		billing, bill := reprise.NewOrchestrator[scheduled, time.Time]("billing").Edition(2), reprise.NewActivity[time.Time, time.Time]("billing.bill")
+		billing, bill := reprise.NewOrchestrator[scheduled, time.Time]("billing"), reprise.NewActivity[time.Time, time.Time]("billing.bill")
 		serving := make(chan *testNode, 1) // empty during the restore
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, bill, func(ctx context.Context, until time.Time) (time.Time, error) {

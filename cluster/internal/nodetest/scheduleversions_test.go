@@ -3,14 +3,12 @@
 package nodetest
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
@@ -85,18 +83,6 @@ func preflightSeesSchedules(t *testing.T, purge bool) {
 		time.Sleep(5 * time.Second) // simulated: it checks
 		if log := w.logged(); !strings.Contains(log, `"preflight passed" worker=x`) {
 			t.Errorf("the next release has not passed:\n%s", log)
-		}
-	})
-}
-
-func TestKeepLastResultNeedsTheFormatLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
-		n := w.start("a", 1)
-		w.ready()
-		spec := &schedule.Spec{Name: "n", Cron: "@yearly", KeepLastResult: true, Target: schedule.Target{Orchestration: "on-time"}}
-		if _, err := w.schedule(n, schedule.Command{Action: schedule.Create, Spec: spec}, "n"); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Error(err)
 		}
 	})
 }

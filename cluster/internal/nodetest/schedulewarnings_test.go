@@ -11,16 +11,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/schedules"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
 
-func TestScheduleThatOlderNodesCannotRead(t *testing.T) {
+func TestScheduleWithBothKindsOfDays(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.release(layout.RolloutLevel - 1)
 		n := w.start("a", 1)
 		w.ready()
 		create := func(cron string) error {
@@ -28,7 +25,7 @@ func TestScheduleThatOlderNodesCannotRead(t *testing.T) {
 			_, err := w.schedule(n, schedule.Command{Action: schedule.Replace, Spec: spec}, "n")
 			return err
 		}
-		if err := create("0 9 13 * +fri"); !errors.Is(err, cluster.ErrNeedsUpgrade) {
+		if err := create("0 9 13 * +fri"); err != nil {
 			t.Errorf("with +: %v", err)
 		}
 		if err := create("*/60 4 1-7 * 05"); err != nil {
@@ -78,7 +75,7 @@ func TestZoneThatDependsOnTheNode(t *testing.T) {
 			t.Errorf("a new schedule: %v", err)
 		}
 
-		// A node of release 0.3 passes the command on.
+		// This is how release 0.3 has stored such a schedule.
 		input, err := json.Marshal(create)
 		if err == nil {
 			err = n.Signal(w.within(time.Minute), leader.SignalRequest{

@@ -218,6 +218,7 @@ func (w *testCluster) startLineage(ids ...history.InstanceID) *testNode {
 
 func TestTerminationPassesEndedChildren(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
+		w.options = oldRules.options() // a child outlives its parent, as those of the SDKs do
 		a := w.startLineage("child", "grandchild")
 		w.untilStatus("grandchild", history.Running)
 		if err := a.Raise(t.Context(), leader.RaiseRequest{Instance: refOf("child"), Name: "item", Data: history.Payload("1")}); err != nil {

@@ -38,11 +38,11 @@ func TestHeartbeatsKeepTheAttemptOfAStoppingWorker(t *testing.T) {
 			id     string
 			beats  int
 			within time.Duration
-		}{{"killed", 0, 2 * time.Second}, {"killed-in-its-stop", 3, 6 * time.Second}} {
+		}{{"killed", 0, workerGrace + time.Second}, {"killed-in-its-stop", 3, workerGrace + time.Second}} {
 			_, other, _, beat := leaves(kill.id)
 			beat(kill.beats)
 			killed := time.Now()
-			turn := other.next()
+			turn := other.nextAfterGrace()
 			if lastNew(turn).GetTaskFailed() == nil || time.Since(killed) > kill.within {
 				t.Fatalf("%s: got %v after %v, want a failure within %v", kill.id, lastNew(turn), time.Since(killed), kill.within)
 			}

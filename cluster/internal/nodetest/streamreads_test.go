@@ -425,15 +425,3 @@ func TestStreamsAfterRestore(t *testing.T) {
 		w.hear(c, running, client.After(late.all[190].Cursor)).fails(t, "a cursor from after the backup", client.ErrCursor)
 	})
 }
-
-func TestNoReadsBelowTheLevelOfStreams(t *testing.T) {
-	bubble(t, func(t *testing.T, cluster *testCluster) {
-		cluster.threeOlder()
-		w := &theatre{testCluster: cluster, ports: map[string]theatrePort{}}
-		w.open("a")
-		w.hear(w.via("a"), "r").fails(t, "a reader", client.ErrRefused)
-		if _, err := w.via("a").Streams(t.Context(), "r"); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("a list of streams: %v", err)
-		}
-	})
-}

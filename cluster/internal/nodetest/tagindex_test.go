@@ -14,32 +14,15 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// An idle cluster builds the index after its upgrade. A list goes on through that and a crash, and a job keeps its conditions.
+// An idle cluster builds the index that its old data lacks. A list goes on through a crash, and a job keeps its conditions.
 func TestTagsThroughAnUpgrade(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = func(r *reprise.Registry, _ string) {
-			reprise.Bind(r, reprise.NewOrchestrator[int, int]("tagging"), func(o *reprise.Orchestration, n int) (int, error) {
-				return n, o.SetTag("total", fmt.Sprint(n))
-			})
-		}
-		w.release(layout.EffectsLevel - 1)
-		names := strings.Fields("a b c")
-		for _, name := range names {
-			w.start(name, 3)
-		}
-		w.ready()
-		for i := range 20 {
-			start := startOf("tagging", fmt.Sprint(i), i)
-			start.Tags = map[string]string{"customer": fmt.Sprint(i % 2)}
-			w.run(w.nodes["a"], w.nodes["a"], start)
-			pass(time.Second)
-		}
+		w.restoreOld("level5-tags", "a", "b", "c") // the runs 0 to 19, whose customer is their number modulo 2
 		q := cluster.InstancesQuery{Hub: "default", Filter: history.Filter{Tags: map[string]string{"customer": "1"}}, Limit: 4}
 		page := func(want string) {
 			t.Helper()
@@ -62,22 +45,11 @@ func TestTagsThroughAnUpgrade(t *testing.T) {
 			})
 		}
 		page("19 17 15 13")
-		if _, err := purge(); !errors.Is(err, cluster.ErrNeedsUpgrade) {
-			t.Fatalf("a job with conditions before the upgrade: %v", err)
-		}
-		for _, name := range names {
-			w.upgrade(name, layout.EffectsLevel)
-		}
-		pass(time.Minute)
 		indexHas := func(want int) {
 			t.Helper()
 			if _, _, tables := w.backUp(w.nodes["b"]); tables[partition.TableIndex] != want {
 				t.Errorf("the index has %d rows, want %d", tables[partition.TableIndex], want)
 			}
-		}
-		indexHas(0)
-		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
 		}
 		page("11 9 7 5")
 		pass(time.Minute)
@@ -139,7 +111,7 @@ func TestIndexFollowsEveryNewRun(t *testing.T) {
 		}
 		ref := w.launch(a, startOf(staged.Name(), "first", 0))
 		finds(nil, map[string]int64{"round=2": 1, "failed=true": 1})
-		_, err := a.Fork(ctx, cluster.ForkRequest{Instance: ref, Event: 3, As: "fork", Execution: "0f"})
+		_, err := a.Fork(ctx, cluster.ForkRequest{Instance: ref, Undone: allowRepeats, Event: 4, As: "fork", Execution: "0f"})
 		finds(err, map[string]int64{"round=2": 2, "failed=true": 2})
 		repaired.Store(true)
 		finds(a.Rewind(ctx, leader.RewindRequest{Instance: ref}), map[string]int64{"round=2": 2, "failed=true": 1, "failed=false": 1})

@@ -19,7 +19,7 @@ var shipParcel = reprise.NewActivity[int, string]("ship-parcel", reprise.Retry(3
 
 // bindParcel binds "parcel", which returns how its only call has ended.
 func bindParcel(r *reprise.Registry) {
-	reprise.Bind(r, reprise.NewOrchestrator[int, string]("parcel").Edition(2), func(o *reprise.Orchestration, in int) (string, error) {
+	reprise.Bind(r, reprise.NewOrchestrator[int, string]("parcel"), func(o *reprise.Orchestration, in int) (string, error) {
 		out, err := shipParcel.Call(o, in)
 		if errors.Is(err, reprise.ErrOutcomeUnknown) {
 			return "unknown", nil

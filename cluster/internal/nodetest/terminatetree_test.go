@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -33,6 +32,9 @@ type kin struct {
 var (
 	ancestor = reprise.NewOrchestrator[kin, int]("ancestor")
 )
+
+// withOrphans binds the ancestor under old rules. There, as with Microsoft's SDKs, children outlive their parents.
+func (w *testCluster) withOrphans() { w.bind, w.options = bindAncestor, oldRules.options() }
 
 func bindAncestor(r *reprise.Registry, _ string) {
 	reprise.Bind(r, ancestor, func(o *reprise.Orchestration, k kin) (int, error) {
@@ -67,7 +69,7 @@ func (w *testCluster) found(id string, k kin) {
 	w.t.Helper()
 	req := startOf("ancestor", id, k)
 	req.Execution = history.ExecutionID(fmt.Sprint(id, time.Now().UnixNano()))
-	req.Identity = leader.RequestIdentity{}
+	req.Identity, req.Reuse = leader.RequestIdentity{}, leader.DefaultReuse()
 	w.mustStart(req)
 	time.Sleep(5 * time.Second) // of simulated time
 }
@@ -145,41 +147,51 @@ func TestTerminateTree(t *testing.T) {
 			others: 2, left: "old",
 		},
 	} {
-		for _, level := range []int{layout.RolloutLevel - 1, layout.RolloutLevel, layout.EffectsLevel} {
-			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
-				bubble(t, func(t *testing.T, w *testCluster) {
-					w.bind, w.configure = bindAncestor, func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = level, -1 }
-					a := w.start("a", 1)
-					w.ready()
-					if c.before != nil {
-						c.before(w)
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.withOrphans()
+				a := w.start("a", 1)
+				w.ready()
+				if c.before != nil {
+					c.before(w)
+				}
+				w.found("root", c.root)
+				if c.after != nil {
+					c.after(w)
+				}
+				p, err := a.Preview(w.within(time.Minute), refOf("root"), history.Change{Action: history.Terminate, Recursive: true})
+				counted := 0
+				for _, s := range p.Consequences {
+					if strings.Contains(s, "does not wait for") {
+						_, err = fmt.Sscan(s, &counted)
 					}
-					w.found("root", c.root)
-					if c.after != nil {
-						c.after(w)
-					}
-					p, err := a.Preview(w.within(time.Minute), refOf("root"), history.Change{Action: history.Terminate, Recursive: true})
-					counted := 0
-					for _, s := range p.Consequences {
-						if strings.Contains(s, "does not wait for") {
-							_, err = fmt.Sscan(s, &counted)
-						}
-					}
-					if err != nil || p.Refusal != "" || counted != c.others {
-						t.Errorf("preview: %+v, %v; want %d others", p, err, c.others)
-					}
-					w.terminateTree("root")
-					w.expectListed(stillOpen, c.left)
-				})
+				}
+				if err != nil || p.Refusal != "" || counted != c.others {
+					t.Errorf("preview: %+v, %v; want %d others", p, err, c.others)
+				}
+				w.terminateTree("root")
+				w.expectListed(stillOpen, c.left)
 			})
-		}
+		})
 	}
+}
+
+// Each of these parents has returned, and waits for its children.
+func TestTerminateTreeOfWaitingParents(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = bindAncestor
+		w.three()
+		w.found("root", kin{Children: []kin{{ID: "c", Children: kids("g"), Ends: true}, {ID: "d", Detached: true}}, Next: &kin{Children: kids("late")}})
+		w.expectListed(stillOpen, "c d g root")
+		w.terminateTree("root")
+		w.expectListed(stillOpen, "d")
+	})
 }
 
 // The starts of children hang in a lane while their parents continue as new and are terminated.
 func TestTerminateTreeWaitsForStarts(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindAncestor
+		w.withOrphans()
 		w.three()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		root, child, grandchild := w.idLedBy("b", "root"), w.idLedBy("c", "child"), w.idLedBy("b", "grandchild")
@@ -197,7 +209,7 @@ func TestTerminateTreeWaitsForStarts(t *testing.T) {
 
 func TestTerminateTreesByJobThroughACrash(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindAncestor
+		w.withOrphans()
 		w.three()
 		for _, id := range []history.InstanceID{"1", "2", "3"} {
 			w.found("root"+string(id), kin{Children: []kin{{ID: "c" + id, Children: kids("g" + id), Ends: true}}, Next: &kin{}})
@@ -221,7 +233,7 @@ func TestTerminateTreesByJobThroughACrash(t *testing.T) {
 
 func TestPurgeTreeOfEarlierExecutions(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindAncestor
+		w.withOrphans()
 		a := w.start("a", 1)
 		w.ready()
 		ended := func(id history.InstanceID) []kin { return []kin{{ID: id, Ends: true}} }
@@ -244,7 +256,7 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 	for name, again := range map[string]kin{"runs": {Children: kids("new")}, "has ended": {Children: kids("new"), Ends: true}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				w.bind = bindAncestor
+				w.withOrphans()
 				a := w.start("a", 1)
 				w.ready()
 				w.found("root", kin{Children: kids("old"), Next: &kin{}})
@@ -265,6 +277,7 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 func TestTerminateTreeAfterRestarts(t *testing.T) {
 	for _, restarts := range []int{1, 10} {
 		bubble(t, func(t *testing.T, w *testCluster) {
+			w.withOrphans()
 			w.bind = func(r *reprise.Registry, node string) {
 				bindAncestor(r, node)
 				renewing := reprise.NewOrchestrator[int, int]("renewing")
@@ -279,7 +292,9 @@ func TestTerminateTreeAfterRestarts(t *testing.T) {
 			a := w.start("a", 1)
 			w.ready()
 			w.found("root", kin{Children: kids("unrelated"), Ends: true})
-			w.mustStart(startOf("renewing", "root", 0))
+			again := startOf("renewing", "root", 0)
+			again.Reuse = leader.DefaultReuse()
+			w.mustStart(again)
 			for i := range restarts {
 				err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf("root")})
 				if err == nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/timeline"
@@ -60,7 +59,7 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 		w.drawnAfter(100*time.Second, ref, "open, "+first)
 		w.crash("b")
 		w.drawnAfter(10*time.Second, ref, "open, "+first)
-		if err := a.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: ref}}); err != nil {
+		if err := a.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: ref, TaskID: 1}}); err != nil {
 			t.Fatal(err)
 		}
 		w.drawnAfter(10*time.Second, ref, "open, "+first+", running#2 0m [ac]")
@@ -73,47 +72,46 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 		}
 		w.end("c", ref)
 		w.drawnAfter(0, ref, "done, "+first+", running#2 1m [ac]")
-		w.hasLine(ref, "(task 0) completed in attempt 2")
+		w.hasLine(ref, "(task 1) completed in attempt 2")
 	})
 }
 
-// An activity keeps its attempts although its outcome never gets into the history.
+// An activity keeps its attempts although its outcome never gets into the history. That of a canceled one does,
+// unless the run has old rules.
 func TestTimelineOfAbandonedActivity(t *testing.T) {
 	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	const first = "canceled, failed#1 1m [abc] closed, back-off#1 "
 	for name, c := range map[string]struct {
-		after        time.Duration
-		suspend, old bool
-		want         string
+		after   time.Duration
+		suspend bool
+		want    string
 	}{
 		"no failure": {after: 50 * time.Second, want: "canceled, waiting#0 1m"},
 		"back-off":   {after: 2 * time.Minute, want: first + "1m"},
 		"running":    {after: 220 * time.Second, want: first + "2m, running#2 1m [abc]"},
 		"untaken":    {after: 220 * time.Second, suspend: true, want: first + "2m, running#2 1m [abc], waiting#0 1m"},
-		"old level":  {after: 2 * time.Minute, old: true, want: "canceled, waiting#0 2m"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *testCluster) {
-				w.bind = bindJobs(failsOnce, reprise.Retry(5, 2*time.Minute, reprise.Jitter(0)))
-				if c.old {
-					w.release(layout.ConsoleLevel - 1)
-				}
-				w.three()
-				terminated, canceled, a, ctx := w.begin("b", 1), w.begin("c", 1), w.nodes["a"], w.within(time.Hour)
-				time.Sleep(c.after)
-				err := a.Cancel(ctx, leader.CancelRequest{Instance: canceled})
-				if c.suspend {
-					err = errors.Join(err, a.Suspend(ctx, leader.SuspendRequest{Instance: terminated}))
-					time.Sleep(time.Minute)
-				}
-				if err := errors.Join(err, a.Terminate(ctx, leader.TerminateRequest{Instance: terminated})); err != nil {
-					t.Fatal(err)
-				}
-				w.crash("b")
-				w.drawnAfter(10*time.Second, terminated, c.want)
-				if !c.suspend {
-					w.drawnAfter(0, canceled, c.want)
-				}
+			underEachRules(t, func(t *testing.T, rules rules) {
+				bubble(t, func(t *testing.T, w *testCluster) {
+					w.bind, w.options = bindJobs(failsOnce, reprise.Retry(5, 2*time.Minute, reprise.Jitter(0))), rules.options()
+					w.three()
+					terminated, canceled, a, ctx := w.begin("b", 1), w.begin("c", 1), w.nodes["a"], w.within(time.Hour)
+					time.Sleep(c.after)
+					err := a.Cancel(ctx, leader.CancelRequest{Instance: canceled})
+					if c.suspend {
+						err = errors.Join(err, a.Suspend(ctx, leader.SuspendRequest{Instance: terminated}))
+						time.Sleep(time.Minute)
+					}
+					if err := errors.Join(err, a.Terminate(ctx, leader.TerminateRequest{Instance: terminated})); err != nil {
+						t.Fatal(err)
+					}
+					w.crash("b")
+					w.drawnAfter(10*time.Second, terminated, c.want)
+					if !c.suspend && rules == oldRules {
+						w.drawnAfter(0, canceled, c.want)
+					}
+				})
 			})
 		})
 	}
@@ -193,19 +191,5 @@ func TestTimelineOfLostAttempt(t *testing.T) {
 		w.drawnAfter(40*time.Second, ref, "open, running#1 1m c")
 		w.crash("c")
 		w.drawnAfter(30*time.Second, ref, "open, failed#1 1m c the node was lost.*")
-	})
-}
-
-// Older nodes would refuse an event with attempts.
-func TestTimelineBelowItsLevel(t *testing.T) {
-	dose.FullOnly(t, "it keeps a whole cluster busy for long")
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindJobs(failsOnce, reprise.Retry(5, time.Second))
-		w.release(layout.ConsoleLevel - 1)
-		w.three()
-		ref := w.begin("b", 1)
-		w.end("c", ref)
-		w.drawnAfter(0, ref, "done, waiting#0 2m")
-		w.hasLine(ref, "(task 0) completed")
 	})
 }

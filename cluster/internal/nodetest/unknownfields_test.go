@@ -12,10 +12,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -34,7 +32,7 @@ func (w *testCluster) namesField(ref leader.InstanceRef, field, command string) 
 	}
 }
 
-func TestRecommendedCallsOutlastARollback(t *testing.T) {
+func TestCallsOutlastARollback(t *testing.T) {
 	asChild := func(s *cashier) func(*reprise.Registry, string) {
 		return func(r *reprise.Registry, release string) {
 			if release == "1" {
@@ -55,7 +53,7 @@ func TestRecommendedCallsOutlastARollback(t *testing.T) {
 				w.start("a", 1)
 				w.ready()
 				s := newCashier(w)
-				s.more, s.option = []reprise.RegistryOption{reprise.Recommended()}, reprise.AtMostOnce()
+				s.option = reprise.AtMostOnce()
 				caller, callee := s.bindCheckout, s.bindCharge
 				if child {
 					callee, caller = asChild(s), func(r *reprise.Registry, release string) {
@@ -84,44 +82,35 @@ func TestRecommendedCallsOutlastARollback(t *testing.T) {
 	}
 }
 
-func TestAnUnknownFieldParksAtEachLevel(t *testing.T) {
-	for _, level := range []int{layout.EffectsLevel - 1, layout.EffectsLevel} {
-		bubble(t, func(t *testing.T, w *testCluster) {
-			w.options, w.configure = []reprise.RegistryOption{reprise.Recommended()}, func(c *cluster.Config) { c.FormatLevel = level }
-			w.bind = func(r *reprise.Registry, _ string) {
-				reprise.Bind(r, reprise.NewActivity[bill, reprise.None]("note"), reprise.NoOutput(func(context.Context, bill) error { return nil }))
-				reprise.Bind(r, reprise.NewOrchestrator[bill, reprise.None]("pay"), func(o *reprise.Orchestration, _ bill) (reprise.None, error) {
-					return reprise.NewActivity[discountedBill, reprise.None]("note").Call(o, discountedBill{"2", 10}, reprise.Local())
-				})
-			}
-			w.start("a", 1)
-			w.ready()
-			for id, input := range map[string]string{"own": `{"Discount":10}`, "local": `{}`} {
-				req := startOf("pay", id, nil)
-				req.Input = history.Payload(input)
-				if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
-					t.Fatal(err)
-				}
-				pass(time.Second)
-				w.namesField(req.Instance, "Discount", "terminate")
-			}
-		})
-	}
-}
-
-// diaryV3 has removed the stars on purpose.
-type diaryV3 struct {
-	_     struct{} `reprise:"ignore=Stars"`
-	Lines []string
-}
-
-func TestRecommendedEntitiesKeepTheirFields(t *testing.T) {
+func TestAnUnknownFieldParks(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		d, id := diariesWithFields(w, "none", false), history.EntityID("diary", "a")
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, reprise.NewActivity[bill, reprise.None]("note"), reprise.NoOutput(func(context.Context, bill) error { return nil }))
+			reprise.Bind(r, reprise.NewOrchestrator[bill, reprise.None]("pay"), func(o *reprise.Orchestration, _ bill) (reprise.None, error) {
+				return reprise.NewActivity[discountedBill, reprise.None]("note").Call(o, discountedBill{"2", 10}, reprise.Local())
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		for id, input := range map[string]string{"own": `{"Discount":10}`, "local": `{}`} {
+			req := startOf("pay", id, nil)
+			req.Input = history.Payload(input)
+			if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
+				t.Fatal(err)
+			}
+			pass(time.Second)
+			w.namesField(req.Instance, "Discount", "terminate")
+		}
+	})
+}
+
+func TestEntitiesKeepTheirFields(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := newDiaries(w, "none", "none", "none"), history.EntityID("diary", "a")
 		w.start("a", 1)
 		w.ready()
 		deploy := func(program string, bind func(*reprise.Registry)) *testGoWorker {
-			r := reprise.NewRegistry(reprise.Recommended())
+			r := reprise.NewRegistry()
 			bind(r)
 			return d.goWorker(program, "a", r, func(c *goworker.Config) { c.Program = program })
 		}
@@ -136,8 +125,8 @@ func TestRecommendedEntitiesKeepTheirFields(t *testing.T) {
 
 		running = deploy("1", release("v1"))
 		d.send(id, "write 2")
-		pass(2 * releaseWait)
-		d.hasStars(id, 1, 1, false, "star 1")
+		pass(time.Minute)
+		d.hasStars(id, 1, 1, "star 1")
 		w.namesField(entityRef(id), "Stars", "purge")
 		if a, err := w.nodes["a"].Why(w.within(time.Minute), entityRef(id)); err != nil || strings.Contains(a.String(), "decode") {
 			t.Errorf("why blames the decoding: %s, %v", a.String(), err)
@@ -146,24 +135,23 @@ func TestRecommendedEntitiesKeepTheirFields(t *testing.T) {
 
 		type hotfix struct{ Lines []string } // it counts as the newest
 		deploy("1 with a hotfix", func(r *reprise.Registry) { bindDiary(r, "write", func(s *hotfix, _ int) { s.Lines = nil }) })
-		d.hasStars(id, 1, 1, false, "star 1")
+		d.hasStars(id, 1, 1, "star 1")
 		running = deploy("2", release("v2"))
-		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+		d.hasStars(id, 1, 0, "star 1", "write 2")
 		running.stop()
 
 		d.send(id, "write 3")
-		d.hasStars(id, 1, 1, false, "star 1", "write 2")
+		d.hasStars(id, 1, 1, "star 1", "write 2")
 		deploy("3", func(r *reprise.Registry) {
 			bindDiary(r, "write", func(s *diaryV3, n int) { s.Lines = append(s.Lines, fmt.Sprint("write ", n)) })
 		})
-		d.hasStars(id, 0, 0, false, "star 1", "write 2", "write 3")
+		d.hasStars(id, 0, 0, "star 1", "write 2", "write 3")
 	})
 }
 
 func TestAnOperationThatNoCodeRunsCanBeWithdrawn(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		d, id, misspelt := newDiaries(w, "", "", ""), history.EntityID("diary", "a"), history.EntityID("dairy", "a")
-		d.level, w.options = layout.EffectsLevel, []reprise.RegistryOption{reprise.Recommended()}
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindDiary(r, "write", func(s *diaryV1, b bill) { s.Lines = append(s.Lines, b.By) })
 		}
@@ -204,7 +192,6 @@ func TestAnOperationThatNoCodeRunsCanBeWithdrawn(t *testing.T) {
 func TestASagaDoesNotUndoAWithdrawnOperation(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		d, id, diary := newDiaries(w, "", "", ""), history.EntityID("diary", "a"), reprise.NewEntity[diaryV1]("diary")
-		d.level = layout.EffectsLevel
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindDiary(r, "refund", func(s *diaryV1, _ int) { s.Lines = append(s.Lines, "refund") })
 			operation := func(name string) reprise.Operation[diaryV1, int, reprise.None] {

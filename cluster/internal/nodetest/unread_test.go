@@ -67,28 +67,26 @@ func TestUnreadEventsLockOutOnlyTheirName(t *testing.T) {
 
 // Orchestrations have sent so many unread events that one more would fail the run.
 func TestAwaitedEventFloodsNoRun(t *testing.T) {
-	for _, edition := range []int{0, 2} {
-		t.Run(fmt.Sprint(edition), func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *testCluster) {
-				w.options = []reprise.RegistryOption{reprise.Edition(edition)}
-				w.configure = func(c *cluster.Config) { c.Limits.Events, c.Limits.FullEvents = 5, 10 }
-				w.bind = func(r *reprise.Registry, _ string) { bindDeaf(r); floodedSaga(r, nil, 10) }
-				n := w.start("a", 1)
-				w.ready()
-				ref := w.launch(n, startOf("deaf", "swamped", 0))
-				w.run(n, n, startOf("swamp.sender", "rain", "rain"))
-				pass(time.Second)
-				if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go"}); err != nil {
-					t.Fatal(err)
-				}
-				w.run(n, n, startOf("swamp.sender", "dry", "dry"))
-				pass(time.Second)
-				if in := w.status(n, ref); in.Status != history.Running || len(in.Untaken) != 10 {
-					t.Errorf("it is %v with the untaken %v", in.Status, in.Untaken)
-				}
-			})
+	underEachRules(t, func(t *testing.T, rules rules) {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.options = rules.options()
+			w.configure = func(c *cluster.Config) { c.Limits.Events, c.Limits.FullEvents = 5, 10 }
+			w.bind = func(r *reprise.Registry, _ string) { bindDeaf(r); floodedSaga(r, nil, 10) }
+			n := w.start("a", 1)
+			w.ready()
+			ref := w.launch(n, startOf("deaf", "swamped", 0))
+			w.run(n, n, startOf("swamp.sender", "rain", "rain"))
+			pass(time.Second)
+			if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go"}); err != nil {
+				t.Fatal(err)
+			}
+			w.run(n, n, startOf("swamp.sender", "dry", "dry"))
+			pass(time.Second)
+			if in := w.status(n, ref); in.Status != history.Running || len(in.Untaken) != 10 {
+				t.Errorf("it is %v with the untaken %v", in.Status, in.Untaken)
+			}
 		})
-	}
+	})
 }
 
 func TestWaitingEventDoesNotLockOutItsName(t *testing.T) {

@@ -34,9 +34,6 @@ func bindPurse(r *reprise.Registry) {
 			return nil
 		})
 		deposit.Handle(o, func(n int) (int, error) {
-			if n == 13 {
-				panic("thirteen")
-			}
 			total += n
 			return total, nil
 		})
@@ -101,9 +98,6 @@ func TestUpdatesThroughCrashes(t *testing.T) {
 		a := w.nodes["a"]
 		if _, err := w.update(a, "acc", "deposit", "-1000", "poor"); !errors.Is(err, errPoor) {
 			t.Errorf("a check that refuses: %v", err)
-		}
-		if _, err := w.update(a, "acc", "deposit", "13", "panic"); err == nil || !strings.Contains(err.Error(), "thirteen") {
-			t.Errorf("a handler that panics: %v", err)
 		}
 		if _, err := w.update(a, "acc", "withdraw", "1", "nothing"); err == nil || !strings.Contains(err.Error(), "it handles deposit, inspect") {
 			t.Errorf("an update that nothing handles: %v", err)

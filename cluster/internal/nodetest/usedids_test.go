@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -61,24 +60,6 @@ func TestStartMeetsAnotherOrchestrator(t *testing.T) {
 			w.ready()
 			if _, err := w.nodes[node].StartInstance(w.within(time.Minute), once); !errors.Is(err, leader.ErrOtherOrchestrator) {
 				t.Errorf("by way of %s: %v", node, err)
-			}
-		}
-	})
-}
-
-// A leader of the level before would ignore the request's field.
-func TestStartOnceNeedsItsLevel(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.release(history.EditionLevel - 1)
-		n, req := w.start("a", 1), startOf("place", "o1", 0)
-		w.ready()
-		req.SameOrchestrator = true
-		_, started := n.StartInstance(w.within(time.Minute), req)
-		_, executed := n.Execute(w.within(time.Minute), req)
-		_, sent := n.Send(w.within(time.Minute), leader.SendRequest{Start: req, Name: "e"})
-		for _, err := range []error{started, executed, sent} {
-			if !errors.Is(err, cluster.ErrNeedsUpgrade) {
-				t.Error(err)
 			}
 		}
 	})
@@ -138,33 +119,31 @@ func TestChildWaitsForItsIDAfterContinueAsNew(t *testing.T) {
 		"slow":     {Rounds: 1, CleanUp: time.Second, Slow: true},
 		"gives-up": {Rounds: 1, CleanUp: 40 * time.Second, GivesUp: true},
 	}
-	for _, edition := range []int{0, 2} {
-		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *testCluster) {
-				w.bind, w.options = bindShifts, []reprise.RegistryOption{reprise.Edition(edition)}
-				nodes := []string{"n1", "n2", "n3"}
-				for _, node := range nodes {
-					w.start(node, 3)
-				}
+	underEachRules(t, func(t *testing.T, rules rules) {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.bind, w.options = bindShifts, rules.options()
+			nodes := []string{"n1", "n2", "n3"}
+			for _, node := range nodes {
+				w.start(node, 3)
+			}
+			w.ready()
+			for id, s := range shifts {
+				w.submit(startOf("shifts", id, s))
+			}
+			pass(10 * time.Second)
+			w.checkRows()
+			w.whySays(refOf("next"), "next-child")
+			for _, node := range nodes {
+				w.crash(node)
+				w.start(node, 3)
 				w.ready()
-				for id, s := range shifts {
-					w.submit(startOf("shifts", id, s))
+			}
+			for id, s := range shifts {
+				if in := w.end("n1", refOf(id)); string(in.Output) != fmt.Sprint(s.Rounds) {
+					t.Errorf("%s is %v with %s: %+v", id, in.Status, in.Output, in.Failure)
 				}
-				pass(10 * time.Second)
-				w.checkRows()
-				w.whySays(refOf("next"), "next-child")
-				for _, node := range nodes {
-					w.crash(node)
-					w.start(node, 3)
-					w.ready()
-				}
-				for id, s := range shifts {
-					if in := w.end("n1", refOf(id)); string(in.Output) != fmt.Sprint(s.Rounds) {
-						t.Errorf("%s is %v with %s: %+v", id, in.Status, in.Output, in.Failure)
-					}
-				}
-				w.checkRows()
-			})
+			}
+			w.checkRows()
 		})
-	}
+	})
 }

@@ -173,7 +173,7 @@ func TestWhy(t *testing.T) {
 		follow              func(*inquiry) // nil: obey the command of the advice
 	}{
 		{"event", just(standing, "event"), "it:event", `for event "proceed"`, "Raise", nil},
-		{"timer", just(standing, "timer"), "it:timer", "for timer 0, due 2000-", "continues by itself at", wait},
+		{"timer", just(standing, "timer"), "it:timer", "for timer 1, due 2000-", "continues by itself at", wait},
 		{"running activity", just(puzzle, "work"), "it:activity/running", "Attempt 1 has been running on node", "Wait", wait},
 		{"endless activity", just(standing, "activity that runs"), "it:activity/running", "running on node", "by hand", nil},
 		{"back-off", just(puzzle, "back-off"), "it:activity/backs-off", "the bank is closed", "end the back-off", nil},
@@ -220,7 +220,7 @@ func TestWhy(t *testing.T) {
 			q.deploy("wrong")
 			q.proceed("it")
 			time.Sleep(time.Second)
-		}, "it:code/mismatch", "the code does: #0 TimerCreated", "the release that started it on at least one node", func(q *inquiry) {
+		}, "it:code/mismatch", "the code does: #1 TimerCreated", "the release that started it on at least one node", func(q *inquiry) {
 			q.crash("c")
 			q.program = "first"
 			q.start("c", 3)
@@ -240,7 +240,7 @@ func TestWhy(t *testing.T) {
 		}, "it:capacity/disks-full", "are full", "Make space", func(q *inquiry) { q.setFree(diskFine, "a", "b", "c") }},
 		{"cycle", just(puzzle, "cycle"), "it:child kid:lock @account@1:unlock", "This is a cycle: it → kid → @account@1 → it", "to cancel kid", nil},
 		{"a holder that does not await its child yet", just(puzzle, "no cycle"), "it:activity/running", "running on node", "Wait", wait},
-		{"the earlier of two timers", just(puzzle, "two timers"), "it:timer", "for timer 1,", "continues by itself at 2000-01-01", wait},
+		{"the earlier of two timers", just(puzzle, "two timers"), "it:timer", "for timer 2,", "continues by itself at 2000-01-01", wait},
 		{"a deadline is no way on", func(q *inquiry) {
 			req := startOf(puzzle.Name(), "it", "cancel")
 			req.Timeout = time.Hour

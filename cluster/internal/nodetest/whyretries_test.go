@@ -43,7 +43,7 @@ func bindListener(r *reprise.Registry, _ string) {
 		if step == "fail" {
 			return none, declined
 		}
-		withdraw.Receive(o)
+		o.Background(func(o *reprise.Orchestration) { _, _ = withdraw.Await(o) }) // the run never gets so far
 		switch step {
 		case "handler":
 			return refuses.Call(o, 0, always)
@@ -63,7 +63,7 @@ func TestRetriesInCodeAreNamed(t *testing.T) {
 	for step, want := range map[string]struct{ cause, trouble string }{
 		"handler":      {`activity "refuses", attempt 4 from`, `activity "refuses" is failing`},
 		"local":        {`activity "refuses", attempt 4 from`, `activity "refuses" is failing`},
-		"slow attempt": {`activity "refuses" (task 4), attempt 3, runs`, `activity "refuses" is failing`},
+		"slow attempt": {`activity "refuses" (task 5), attempt 3, runs`, `activity "refuses" is failing`},
 		"operation":    {`attempt 4 of operation "rejects" of entity @tally@1 from`, `operation "rejects" of entity @tally@1 is failing`},
 		"child":        {`attempt 4 of sub-orchestration "listener" from`, `orchestrator "listener" has failed`},
 	} {

@@ -31,13 +31,13 @@ func (s *shop) moveRuns(release string) {
 func TestTheRunsOfAWithdrawnReleaseMoveToOneWithASimilarName(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		var bankIsUp atomic.Bool
-		bad := s.taxing("20270102", 2, &bankIsUp)
+		bad := s.taxing("20270102", newRules, &bankIsUp)
 		open := s.sales("open", "retries", 1)
 		settleWork()
 		s.withdraw("20270102", false)
 		bad.stop()
 		bankIsUp.Store(true)
-		s.taxing("20270102a", 2, &bankIsUp)
+		s.taxing("20270102a", newRules, &bankIsUp)
 		s.moveRuns("20270102")
 		s.wantOutcome("1200", open...)
 	})
@@ -60,6 +60,8 @@ func TestAWithdrawnReleaseMakesRoomAtOnce(t *testing.T) {
 			t.Fatalf("the next canary after a kill: %v", err)
 		}
 		s.withdraw("v2\n", false)
+		s.whySays(open[0], "it belongs to release v2")
+		s.moveRuns("v2")
 		s.allComplete(10*time.Second, open...)
 		s.wantOutcome("v1 v1", open...)
 		s.canary("v3", 10, false)
@@ -98,8 +100,9 @@ func TestTheAttemptsOfAWithdrawnReleaseMove(t *testing.T) {
 		s.withdraw("v2", false)
 		before := attempts.Load()
 		time.Sleep(5 * time.Second) // the back-off ends
-		s.whySays(open[0], "withdrawn release v2")
 		s.retrying("v1", byPolicy, func() error { return nil })
+		s.whySays(open[0], "it belongs to release v2")
+		s.moveRuns("v2")
 		s.allComplete(10*time.Second, open...)
 		if c, _ := s.releases(); c.Percent != 0 || before == 0 || attempts.Load() != before {
 			t.Errorf("the canary is %+v; it had made %d attempts, and now %d", c, before, attempts.Load())

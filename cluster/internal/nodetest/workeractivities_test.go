@@ -26,7 +26,6 @@ type heldAttempt struct {
 
 type attemptCase struct {
 	leader  string
-	edition int
 	options []reprise.ActivityOption
 }
 
@@ -43,8 +42,6 @@ func (c attemptCase) run(t *testing.T, name string, f func(*heldAttempt)) {
 			w.ready()
 			w.eventually(w.nodes["n1"], "all nodes lead", spreadAsPreferred)
 			h := &heldAttempt{testCluster: w, holder: w.puppet("n2", workers.Hello{})}
-			h.holder.must(w.nodes["n1"].SetTaskHub(w.within(time.Minute), "default", &history.HubSettings{Edition: c.edition}))
-			pass(time.Second) // until all nodes know that
 			h.ref = w.submit(startOf("pays", w.idLedBy(c.leader, "order"), 0))
 			h.item = h.holder.next()
 			h.other = w.puppet("n3", workers.Hello{})
@@ -118,7 +115,6 @@ func TestASlowAttemptOutlivesItsNode(t *testing.T) {
 			h.endsByOther()
 		},
 		"an answer from another task hub": func(h *heldAttempt) {
-			h.holder.must(h.nodes["n1"].SetTaskHub(h.within(time.Minute), "other", &history.HubSettings{Edition: 2}))
 			h.loseNode()
 			h.other.getsNothing()
 			stranger := *h.holder
@@ -183,32 +179,28 @@ func TestASlowAttemptOutlivesItsNode(t *testing.T) {
 		},
 	} {
 		for _, leader := range []string{"n1", "n2"} {
-			attemptCase{leader, 2, []reprise.ActivityOption{reprise.Timeout(time.Hour)}}.run(t, name+", led by "+leader, story)
+			attemptCase{leader, []reprise.ActivityOption{reprise.Timeout(time.Hour)}}.run(t, name+", led by "+leader, story)
 		}
 	}
 }
 
 func TestOptionsOfAnAttemptWhoseNodeIsGone(t *testing.T) {
 	type options = []reprise.ActivityOption
-	attemptCase{"n2", 2, options{reprise.AtMostOnce()}}.run(t, "at most once", func(h *heldAttempt) {
+	attemptCase{"n2", options{reprise.AtMostOnce()}}.run(t, "at most once", func(h *heldAttempt) {
 		h.loseNode()
 		h.other.getsNothing()
 		h.endsByHolder()
 	})
-	attemptCase{"n1", 2, options{reprise.Timeout(15 * time.Second)}}.run(t, "its timeout ends the wait, and fails nothing", func(h *heldAttempt) {
+	attemptCase{"n1", options{reprise.Timeout(15 * time.Second)}}.run(t, "its timeout ends the wait, and fails nothing", func(h *heldAttempt) {
 		h.loseNode()
 		h.other.getsNothing()
 		h.endsByOther()
 	})
-	attemptCase{"n1", 2, options{reprise.HeartbeatTimeout(10 * time.Second)}}.run(t, "so does its heartbeat timeout", func(h *heldAttempt) {
+	attemptCase{"n1", options{reprise.HeartbeatTimeout(10 * time.Second)}}.run(t, "so does its heartbeat timeout", func(h *heldAttempt) {
 		h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
 		pass(time.Second)
 		h.loseNode()
 		h.other.getsNothing()
-		h.endsByOther()
-	})
-	attemptCase{leader: "n1"}.run(t, "without an edition, nothing waits", func(h *heldAttempt) {
-		h.loseNode()
 		h.endsByOther()
 	})
 }

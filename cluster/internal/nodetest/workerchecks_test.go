@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// decideInSagas answers like code of edition 2 that names its sagas.
+// decideInSagas answers like code that can clean up that names its sagas.
 func (p *puppet) decideInSagas(sagas string, actions ...*dt.OrchestratorAction) {
 	p.t.Helper()
 	it := p.next()
@@ -100,7 +100,7 @@ func TestSDKCleanupOutlastsASuspensionAndSparesItsUndo(t *testing.T) {
 	})
 }
 
-func TestSDKMismatchParksARunWithAnEdition(t *testing.T) {
+func TestSDKMismatchParksARunThatCleansUp(t *testing.T) {
 	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(1, "charge", "step=a"))
 		p.finish(p.next(), "1")

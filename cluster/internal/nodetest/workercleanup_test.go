@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// decideIn2 answers like code of edition 2, with the custom status 7.
+// decideIn2 answers like code that can clean up, with the custom status 7.
 func (p *puppet) decideIn2(it *dt.WorkItem, actions ...*dt.OrchestratorAction) {
 	p.t.Helper()
 	p.must(p.say(history.OrchestratorWork, it.CompletionToken, &dt.OrchestratorResponse{
@@ -196,7 +196,7 @@ func TestSDKCleanupBeginsInTheFirstTurnAfterAContinueAsNew(t *testing.T) {
 	}
 }
 
-func TestSDKEditionIsThatOfTheFirstTurn(t *testing.T) {
+func TestSDKRulesAreThoseOfTheFirstTurn(t *testing.T) {
 	withScript(t, func(w *testCluster, p *puppet, ref leader.InstanceRef) {
 		p.decideIn2(p.next(), stepAction(0, "first"))
 		p.finish(p.next(), "1")
@@ -212,27 +212,6 @@ func TestSDKEditionIsThatOfTheFirstTurn(t *testing.T) {
 	})
 }
 
-func TestSDKEditionWaitsForTheUpgrade(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		for i, name := range []string{"n1", "n2", "n3"} {
-			w.release(history.EditionLevel - i/2)
-			w.start(name, 3)
-		}
-		w.ready()
-		w.upgrade("n3", history.EditionLevel)
-		pass(time.Minute)
-		p := w.puppet("n1", workers.Hello{})
-		ref := w.submit(startOf("script", "s", 0))
-		p.decideIn2(p.turnOffering("edition=2"), stepAction(1, "charge"))
-		p.getsNothing()
-		w.whySays(ref, "edition 2 needs a newer format level")
-		_, err := p.node.UpgradeCluster(w.within(time.Minute))
-		p.must(err)
-		p.decideIn2(p.next(), endAction(history.Completed, "1"))
-		w.endsAs(ref, history.Completed, "1")
-	})
-}
-
 func TestSDKOutcomeIsUnknownAfterATimeout(t *testing.T) {
 	withScript(t, func(_ *testCluster, p *puppet, _ leader.InstanceRef) {
 		p.decide(p.next(), childAction(1, "child"))
@@ -242,12 +221,12 @@ func TestSDKOutcomeIsUnknownAfterATimeout(t *testing.T) {
 		p.next()
 		p.finish(p.next(), "")
 		p.decide(p.turnWith("1: 2:outcome=unknown"), throwAction("TaskFailedError"))
-		p.decide(p.turnWith("1:"), childAction(2, "second")) // only a child with an edition passes that on
+		p.decide(p.turnWith("1:outcome=unknown"), childAction(2, "second")) // each child passes that on
 		p.decideIn2(p.next(), stepAction(1, "charge"))
 		p.throw(p.next(), "RepriseOutcomeUnknown", "no answer")
 		p.decideIn2(p.turnWith("edition2"))
 		p.decideIn2(p.turnWith("edition2 1:outcome=unknown"), throwAction("TaskFailedError"))
-		p.turnWith("1: 2:outcome=unknown")
+		p.turnWith("1:outcome=unknown 2:outcome=unknown")
 	})
 }
 

@@ -259,7 +259,7 @@ func TestRewindMakesAnInvalidCallAnew(t *testing.T) {
 		it := p.next()
 		p.decide(it, endActionOf(history.Failed, &dt.CompleteOrchestrationAction{FailureDetails: failureOfCall(it)}))
 		w.endsAs(ref, history.Failed, "")
-		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref}))
+		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref, Guard: decide(history.Ignore, "child")})) // it gets another ID
 		if it = p.next(); len(it.GetOrchestratorRequest().PastEvents) > 0 {
 			t.Fatalf("the history still has %v", it.GetOrchestratorRequest().PastEvents)
 		}
@@ -311,14 +311,18 @@ func TestRewindStartsNoInvalidChild(t *testing.T) {
 		p.decide(p.next(), endActionOf(history.Failed, &dt.CompleteOrchestrationAction{FailureDetails: &dt.TaskFailureDetails{ErrorMessage: "broken"}}))
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref}))
+		p.must(w.nodes["n1"].Rewind(t.Context(), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
 		w.checkRows()
-		step, flaky = p.next(), p.next()
-		if step.GetOrchestratorRequest() == nil {
-			step, flaky = flaky, step
+		if step = p.next(); failureOfCall(step) == nil {
+			t.Fatalf("got %v, want the failure of the call", step)
 		}
-		if failureOfCall(step) == nil || flaky.GetActivityRequest().GetName() != "flaky" {
-			t.Errorf("got %v and %v", step, flaky)
+		p.decide(step, taskAction(2, "work", "1"))
+		if step = p.next(); lastNew(step).GetTaskCompleted() == nil {
+			t.Fatalf("got %v, want the old result", step)
+		}
+		p.decide(step)
+		if flaky = p.next(); flaky.GetActivityRequest().GetName() != "flaky" {
+			t.Errorf("got %v, want the failed activity", flaky)
 		}
 		p.getsNothing()
 	})

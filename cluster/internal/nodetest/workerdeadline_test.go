@@ -115,7 +115,7 @@ func TestRewindOnAWorkerWithDeadlineKeepsChildren(t *testing.T) {
 		p.decide(p.next(), end)
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "flaky")}))
 		var activity *dt.WorkItem
 		for range 2 { // in any order
 			if it := p.next(); it.GetActivityRequest() != nil {

@@ -4,7 +4,6 @@ package nodetest
 
 import (
 	"testing"
-	"time"
 
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -14,8 +13,6 @@ import (
 func TestRollbackContinuesWhatAnSDKCouldNotReplay(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		bad := w.puppet("n1", workers.Hello{})
-		bad.must(w.nodes["n1"].SetTaskHub(w.within(time.Minute), "default", &history.HubSettings{ParkNondeterministic: true}))
-		time.Sleep(3 * time.Second) // of simulated time, until all nodes know it
 		ref := w.submit(startOf("script", "s", 0))
 		bad.decide(bad.next(), taskAction(0, "renamed", "1"))
 		bad.finish(bad.next(), "1")

@@ -220,8 +220,7 @@ func TestAnOperationMovesOnWhenItsTimeIsOver(t *testing.T) {
 		h.other.leave()
 		last := h.puppet("n3", workers.Hello{})
 		h.crash("n1")
-		last.getsNothing()
-		last.operate(last.next(), "3")
+		last.operate(last.nextAfterGrace(), "3")
 		h.endsWith("3", 0)
 	})
 }

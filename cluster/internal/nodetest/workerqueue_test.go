@@ -171,6 +171,7 @@ func TestLateAnswerDoesNotCountForTheNextExecution(t *testing.T) {
 		p.must(w.nodes["n1"].Terminate(w.within(time.Second), leader.TerminateRequest{Instance: ref}))
 		w.endsAs(ref, history.Terminated, "")
 		start.Identity, start.Execution = identity("again"), history.ExecutionID(strings.Repeat("2", 32))
+		start.Reuse = leader.DefaultReuse()
 		w.submit(start)
 		p.finish(activity, "0")
 		p.decide(old, endAction(history.Completed, "late"))

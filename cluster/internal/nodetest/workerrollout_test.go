@@ -64,7 +64,7 @@ func TestSDKRepairTakesNoActionID(t *testing.T) {
 	})
 }
 
-func TestSDKCleanupWaitsForCodeWithTheEdition(t *testing.T) {
+func TestSDKCleanupWaitsForCodeThatCleansUp(t *testing.T) {
 	withThreeNodes(t, func(_ *testing.T, w *testCluster) {
 		old, ref := w.puppet("n1", workers.Hello{}), w.submit(startOf("script", "s", 0))
 		old.decideIn2(old.next())

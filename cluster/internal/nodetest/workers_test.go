@@ -97,7 +97,11 @@ func TestWorkerLosesItems(t *testing.T) {
 				lost := first.next()
 				second := w.puppet("n3", workers.Hello{})
 				lose(w, first, lost)
-				again := second.next()
+				next := second.next
+				if name == "it leaves" {
+					next = second.nextAfterGrace
+				}
+				again := next()
 				first.leave()
 				w.until("it is gone", func() bool { return len(w.nodes["n1"].KnownWorkers("default")) == 1 })
 				first.node = w.nodes["n1"]
@@ -154,7 +158,7 @@ func TestLateResultWithoutATokenIsIgnored(t *testing.T) {
 		firstRun := next()
 		p.leave()
 		p = w.puppet("n2", workers.Hello{})
-		secondRun := next()
+		secondRun := withToken(p.nextAfterGrace(), "")
 
 		p.finish(secondRun, "for 1")
 		p.decide(next(), endAction(history.Status(dt.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW), "2"))

@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -93,7 +92,7 @@ func TestRetriesOfPythonAreOneCall(t *testing.T) {
 		p.decide(it, endAction(history.Failed, ""))
 		w.endsAs(ref, history.Failed, "")
 
-		p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Guard: decide(history.RunAgain, "ask")}))
 		for it = p.next(); it.GetActivityRequest() == nil; it = p.next() {
 			p.decide(it) // the history ends with a try that is open again
 		}
@@ -197,7 +196,7 @@ func TestWhyOfOptionsFromTags(t *testing.T) {
 	})
 }
 
-func TestOnlyNewExecutionsOnWorkersReadTags(t *testing.T) {
+func TestOnlyExecutionsOnWorkersReadTags(t *testing.T) {
 	tags := map[string]string{"reprise.timeout": "soon", "reprise.envelope": "true"}
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = func(r *reprise.Registry, _ string) {
@@ -206,10 +205,32 @@ func TestOnlyNewExecutionsOnWorkersReadTags(t *testing.T) {
 				return reprise.NewActivity[int, int]("ask").Call(o, 7)
 			})
 		}
-		level := history.EffectsLevel - 1
-		w.configure = func(c *cluster.Config) { c.FormatLevel = level }
 		w.start("n1", 1)
 		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		ref := w.submit(startOf("script", "sdk", 0))
+		p.decide(p.next(), taggedAction(1, "timeout=soon"))
+		it := p.next()
+		if got := fmt.Sprint(lastNew(it)); !strings.Contains(got, "tag reprise.timeout") {
+			t.Errorf("the worker gets %s", got)
+		}
+		p.decide(it, endAction(history.Completed, "1"))
+		w.endsAs(ref, history.Completed, "1")
+
+		inGo := startOf("go.asks", "go", 0)
+		inGo.Tags = tags
+		w.submit(inGo)
+		it = p.next()
+		if req := it.GetActivityRequest(); string(req.GetInput().GetValue()) != "7" || req.Tags["reprise.timeout"] != "soon" {
+			t.Errorf("from a run in Go, the worker gets %v", it)
+		}
+	})
+}
+
+// The run has begun before activities had tags. Its first activity has ended, and its second is pending.
+func TestAnOldExecutionIgnoresTags(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.restoreOld("level5-activity-tags", "n1")
 		p := w.puppet("n1", workers.Hello{})
 		unchanged := func() {
 			t.Helper()
@@ -219,36 +240,13 @@ func TestOnlyNewExecutionsOnWorkersReadTags(t *testing.T) {
 			}
 			p.finish(it, "1")
 		}
-		old := w.submit(startOf("script", "old", 0))
-		p.decide(p.next(), taggedAction(1, "timeout=soon", "envelope=true"))
-		unchanged()
-		p.decide(p.next(), taggedAction(2, "timeout=soon", "envelope=true"))
-		p.next()
-		time.Sleep(time.Second) // all that is committed
-
-		w.crash("n1")
-		level++
-		w.start("n1", 1)
-		w.ready()
-		if _, err := w.nodes["n1"].UpgradeCluster(w.within(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		p = w.puppet("n1", workers.Hello{})
 		unchanged()
 		p.decide(p.next(), taggedAction(3, "timeout=soon", "envelope=true"))
 		unchanged()
 		p.decide(p.next(), endAction(history.ContinuedAsNew, "0"))
 		p.decide(p.next(), taggedAction(1, "timeout=soon"))
-		it := p.next()
-		if got := fmt.Sprint(lastNew(it)); !strings.Contains(got, "tag reprise.timeout") {
+		if got := fmt.Sprint(lastNew(p.next())); !strings.Contains(got, "tag reprise.timeout") {
 			t.Errorf("after continue-as-new, the worker gets %s", got)
 		}
-		p.decide(it, endAction(history.Completed, "1"))
-		w.endsAs(old, history.Completed, "1")
-
-		inGo := startOf("go.asks", "go", 0)
-		inGo.Tags = tags
-		w.submit(inGo)
-		unchanged()
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// decideWith answers like code of edition 2, with these fields in the wrapper.
+// decideWith answers like code that can clean up, with these fields in the wrapper.
 func (p *puppet) decideWith(it *dt.WorkItem, fields string, actions ...*dt.OrchestratorAction) {
 	p.t.Helper()
 	p.must(p.say(history.OrchestratorWork, it.CompletionToken, &dt.OrchestratorResponse{

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -124,10 +123,9 @@ func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 	})
 }
 
-// A cluster of the release before gets zones with the upgrade, without waiting for the format level.
+// A cluster without zones gets them when its nodes restart one by one.
 func TestClusterGetsZones(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.release(layout.RolloutLevel - 1)
 		w.fiveNodes()
 		if _, err := w.nodes["n1"].SafeToStopZone(t.Context(), "a"); !errors.Is(err, cluster.ErrNoNode) {
 			t.Errorf("a zone that no node has: %v", err)
@@ -135,18 +133,13 @@ func TestClusterGetsZones(t *testing.T) {
 		w.configure = func(c *cluster.Config) { c.Zone = fiveZones[c.Name] }
 		for i := range 5 {
 			name := fmt.Sprint("n", i+1)
-			if l := w.nodes[name].Layouts.Current(); len(l.Zones) > 0 {
-				t.Errorf("the layout has zones while %s has the older release: %v", name, l.Zones)
-			}
 			w.stoppable(w.nodes[name], name)
 			w.crash(name)
 			w.start(name, 0)
 			w.serving(name)
 		}
 		n3 := w.nodes["n3"]
-		if d := w.eventually(n3, "three zones", votersIn(3)); d.FormatLevel >= layout.RolloutLevel {
-			t.Errorf("format level %d", d.FormatLevel)
-		}
+		w.eventually(n3, "three zones", votersIn(3))
 		w.crash("n2")
 		w.crash("n5")
 		w.run(n3, n3, startOf("tree", "without-b", branch{Width: 16, Depth: 1}))

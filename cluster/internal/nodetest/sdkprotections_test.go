@@ -11,28 +11,11 @@ import (
 	"time"
 
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// withHubEditions runs f on three nodes with a worker: without an edition, and with edition 2, which is safe.
-func withHubEditions(t *testing.T, f func(t *testing.T, w *testCluster, p *puppet, safe bool)) {
-	for _, edition := range []int{0, 2} {
-		t.Run(fmt.Sprint(edition), func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *testCluster) {
-				w.configure = func(c *cluster.Config) { c.HubEdition = edition }
-				for _, name := range []string{"n1", "n2", "n3"} {
-					w.start(name, 3)
-				}
-				w.ready()
-				f(t, w, w.puppet("n1", workers.Hello{}), edition == 2)
-			})
-		})
-	}
-}
 
 func failActionOf(errorType string) *dt.OrchestratorAction {
 	a := endAction(history.Failed, "")
@@ -40,23 +23,20 @@ func failActionOf(errorType string) *dt.OrchestratorAction {
 	return a
 }
 
-func TestHubEditionParksCodeThatDoesNotFit(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+func TestHubParksCodeThatDoesNotFit(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "order", 0))
 		p.decide(p.next(), taskAction(1, "charge", "1"))
 		p.finish(p.next(), "1")
 		p.decide(p.next(), failActionOf("NonDeterminismError"))
-		if safe {
-			w.tells(time.Second, ref, "does not fit the history")
-		} else {
-			w.endsAs(ref, history.Failed, "")
-			w.tells(time.Second, ref, "--edition 2")
-		}
+		w.tells(time.Second, ref, "does not fit the history")
 	})
 }
 
-func TestHubEditionLogsTheRefusedStartOfAnEntity(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+func TestHubLogsTheRefusedStartOfAnEntity(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "sync", 0))
 		p.decide(p.next(), endAction(history.Completed, "1"))
 		w.endsAs(ref, history.Completed, "1")
@@ -71,14 +51,15 @@ func TestHubEditionLogsTheRefusedStartOfAnEntity(t *testing.T) {
 		}}
 		p.operate(p.next(), "1", start, start)
 		time.Sleep(time.Second) // of simulated time
-		if n := strings.Count(w.logged(), "edition 2 keeps the ended run"); n > 1 || (n == 1) != safe {
+		if n := strings.Count(w.logged(), "an ended run has that ID"); n != 1 {
 			t.Errorf("%d warnings for two starts", n)
 		}
 	})
 }
 
-func TestHubEditionKeepsEndedRuns(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+func TestHubKeepsEndedRuns(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "order", 0))
 		complete := func() {
 			p.decide(p.next(), endAction(history.Completed, "1"))
@@ -87,13 +68,11 @@ func TestHubEditionKeepsEndedRuns(t *testing.T) {
 		complete()
 		again := startOf("script", "again", 0)
 		again.Instance = ref
-		if _, err := w.nodes["n2"].StartInstance(w.within(time.Minute), again); errors.Is(err, leader.ErrExists) != safe {
+		if _, err := w.nodes["n2"].StartInstance(w.within(time.Minute), again); !errors.Is(err, leader.ErrExists) {
 			t.Fatalf("a start without a policy: %v", err)
 		}
-		if safe {
-			again.Identity.ID, again.Reuse = "asks", leader.DefaultReuse()
-			w.submit(again)
-		}
+		again.Identity.ID, again.Reuse = "asks", leader.DefaultReuse()
+		w.submit(again)
 		complete()
 
 		w.submit(startOf("script", "parent", 0))
@@ -106,14 +85,15 @@ func TestHubEditionKeepsEndedRuns(t *testing.T) {
 			p.decide(child, failActionOf("Error"))
 		}
 		p.decide(p.next(), childAction(3, "order"))
-		if e := lastNew(p.next()); (e.GetSubOrchestrationInstanceFailed() != nil) != safe {
+		if e := lastNew(p.next()); e.GetSubOrchestrationInstanceFailed() == nil {
 			t.Errorf("a child with the ID of another run gave %v", e)
 		}
 	})
 }
 
-func TestHubEditionGuardsRewinds(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+func TestHubGuardsRewinds(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
 		ref, n := w.submit(startOf("script", "order", 0)), w.nodes["n1"]
 		p.decide(p.next(), childAction(1, "pay"))
 		p.decide(p.next(), taskAction(1, "ship", "1"))
@@ -126,7 +106,7 @@ func TestHubEditionGuardsRewinds(t *testing.T) {
 		w.endsAs(ref, history.Failed, "")
 		w.crash("n3")
 		preview, err := n.Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind})
-		if p.must(err); preview.Plan.Guarded != safe {
+		if p.must(err); !preview.Plan.Guarded {
 			t.Errorf("the plan is %+v", preview.Plan)
 		}
 		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
@@ -143,30 +123,27 @@ func TestHubEditionGuardsRewinds(t *testing.T) {
 				quiet = nil
 			}
 		}
-		if shipped == safe {
-			t.Errorf("shipped after the refund: %v", shipped)
+		if shipped {
+			t.Error("it has shipped after the refund")
 		}
-		if safe {
-			w.tells(time.Second, leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
-		}
+		w.tells(time.Second, leader.InstanceRef{Hub: ref.Hub, ID: "pay"}, `does not ask again for "refund"`)
 	})
 }
 
-func TestHubEditionWaitsForAStoppingWorker(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, old *puppet, safe bool) {
+func TestHubWaitsForAStoppingWorker(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		old := w.puppet("n1", workers.Hello{})
 		w.submit(startOf("script", "order", 0))
 		old.decide(old.next(), taskAction(1, "charge", "1"), taskAction(2, "mail", "1"))
 		slow, _ := old.next(), old.next()
 		fresh := w.puppet("n2", workers.Hello{})
 		old.leave()
-		if safe {
-			for range 4 { // 28 seconds
-				fresh.getsNothing()
-			}
-			old.finish(slow, "1")
-			if e := lastNew(fresh.next()); e.GetTaskCompleted() == nil {
-				t.Errorf("the late answer gave %v", e)
-			}
+		for range 4 { // 28 seconds
+			fresh.getsNothing()
+		}
+		old.finish(slow, "1")
+		if e := lastNew(fresh.next()); e.GetTaskCompleted() == nil {
+			t.Errorf("the late answer gave %v", e)
 		}
 		if it := fresh.next(); it.GetActivityRequest() == nil {
 			t.Errorf("got %v, want the activity without an answer", it)
@@ -175,46 +152,24 @@ func TestHubEditionWaitsForAStoppingWorker(t *testing.T) {
 }
 
 // The activity needs longer than a stop waits for code in Go, and less than a worker gets that has disconnected.
-func TestHubEditionMakesAStoppingNodeWaitForItsWorkers(t *testing.T) {
-	withHubEditions(t, func(t *testing.T, w *testCluster, p *puppet, safe bool) {
+func TestHubMakesAStoppingNodeWaitForItsWorkers(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
 		w.submit(startOf("script", "order", 0))
 		p.decide(p.next(), taskAction(1, "charge", "1"))
 		charge, other := p.next(), w.puppet("n2", workers.Hello{})
 		cost, err := w.nodes["n2"].SafeToStop(w.within(time.Minute), "n1")
-		if err != nil || strings.Contains(fmt.Sprint(cost), "30s") != safe {
+		if err != nil || !strings.Contains(fmt.Sprint(cost), "30s") {
 			t.Errorf("the stop costs %v, %v", cost, err)
 		}
 		var stopping sync.WaitGroup
 		stopping.Go(func() { w.stopNodes(t.Context(), 0, "n1") })
-		if time.Sleep(25 * time.Second); safe { // simulated; past the 15 s of StopGrace, and within the 30 s of edition 2
-			p.finish(charge, "1")
-			p.leave()
-		}
+		time.Sleep(25 * time.Second) // simulated; past the 15 s of StopGrace, and within the 30 s for workers
+		p.finish(charge, "1")
+		p.leave()
 		stopping.Wait()
-		if it := other.next(); (it.GetActivityRequest() == nil) != safe || safe && lastNew(it).GetTaskCompleted() == nil {
+		if it := other.next(); lastNew(it).GetTaskCompleted() == nil {
 			t.Errorf("the other worker got %v", it)
 		}
-	})
-}
-
-func TestHubEditionNeedsItsLevel(t *testing.T) {
-	if err := (cluster.Config{Dev: true, HubEdition: 1}).Validate(); !errors.Is(err, cluster.ErrConfig) {
-		t.Errorf("edition 1: %v", err)
-	}
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
-		n := w.start("n1", 1)
-		w.ready()
-		err := n.SetTaskHub(w.within(time.Minute), "shop", &history.HubSettings{Edition: 2})
-		if !errors.Is(err, cluster.ErrNeedsUpgrade) || !strings.Contains(err.Error(), "edition 2") {
-			t.Errorf("set the edition: %v", err)
-		}
-	})
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.configure = func(c *cluster.Config) { c.HubEdition = 2 }
-		w.start("a", 0)
-		w.configure = func(c *cluster.Config) { c.FormatLevel = history.EditionLevel - 1 }
-		w.start("b", 0)
-		w.createsNone("a", 2, "edition 2 needs format level 7")
 	})
 }
