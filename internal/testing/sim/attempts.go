@@ -18,7 +18,7 @@ func checkAttempts(outcome history.Event) error {
 	next := int32(1)
 	for i, a := range all {
 		switch {
-		case a.Number < next, a.Number > next && i > 0 && len(all) < history.MaxRecordedAttempts: // recording may begin with an upgrade
+		case a.Number < next, a.Number > next && len(all) < history.MaxRecordedAttempts:
 			return fmt.Errorf("attempt %d is recorded where %d belongs: %+v", a.Number, next, all)
 		case a.End.After(outcome.Time), a.End.IsZero() && i < len(all)-1:
 			return fmt.Errorf("attempt %d did not end before the outcome at %v: %+v", a.Number, outcome.Time, all)

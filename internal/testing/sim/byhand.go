@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -19,13 +20,8 @@ var (
 	stubborn = reprise.NewActivity[job, uint64]("sim.stubborn", reprise.Retry(1000, 10_000*time.Hour))
 )
 
-// The activities of a stuck orchestration, by their task IDs. The first one succeeds after a repair, if
-// somebody lets it try again. The second one is never repaired, so it needs a result by hand.
-const (
-	repairable int32 = iota
-	hopeless
-)
-
+// runStuck starts two activities. The first one succeeds after a repair, if somebody lets it try again. The second one
+// is never repaired, so it needs a result by hand.
 func runStuck(o *reprise.Orchestration, token uint64) ([]uint64, error) {
 	return reprise.All(o, stubborn.Start(o, job{Token: token}), stubborn.Start(o, job{Token: token + 1}))
 }
@@ -58,6 +54,15 @@ func (c *client) free(ctx context.Context) {
 func (c *client) help(f *freeing, within time.Duration) (got leader.Instance, err error) {
 	var done bool
 	for deadline := time.Now().Add(within); time.Now().Before(deadline) && !got.Status.Ended(); time.Sleep(100 * time.Millisecond) {
+		var events []history.Event
+		if events, err = c.history(f.ref, ""); err != nil {
+			continue
+		}
+		first := slices.IndexFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindTaskScheduled })
+		if first < 0 {
+			continue
+		}
+		repairable, hopeless := events[first].ID, events[first].ID+1
 		retry := leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: f.ref, TaskID: repairable}, Identity: c.identity()}
 		if _, err = c.byHand(&retry.Identity, func(ctx context.Context, node caller) error { return node.RetryNow(ctx, retry) }); err != nil {
 			continue

@@ -54,8 +54,7 @@ func (c *client) callCounter() {
 	for _, f := range e.Failed {
 		got += " " + string(f.Input)
 	}
-	// After an upgrade, a leader may learn of the format level later than this client.
-	if got != "state 2, 1 failed "+spoiled && (c.world.upgrade.IsZero() || got != "state 2, 0 failed") {
+	if got != "state 2, 1 failed "+spoiled {
 		c.complain("G8: after one failed signal and two additions, %s has %s", ref.ID, got)
 	}
 }

@@ -110,6 +110,9 @@ func (l *workload) checkHistories(book *ledger) {
 		if diff := notPrefix(a.seen, events); diff != "" || len(events) < len(a.seen) {
 			l.complain("G3: history of %s does not continue an earlier read: %s", a.ref.ID, diff)
 		}
+		if hasOldRules(events) {
+			l.oldRuns++
+		}
 		for _, problem := range checkHistory(a, events, book) {
 			l.complain("%s: %s", a.ref.ID, problem)
 		}
@@ -143,7 +146,7 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 	children := map[int32]*history.SubOrchestrationInstanceCreated{}
 	canceled := map[int32]bool{} // children that lost a race
 	told := map[int32]int{}
-	timers := map[int32]time.Time{}
+	timers := map[int32]*history.TimerCreated{}
 	fired := map[int32]int{}
 	last := history.NoID
 	ends := 0
@@ -191,11 +194,13 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 				complain("G9: event %d: child %d failed: %+v", i, b.TaskID, b.Failure)
 			}
 		case *history.TimerCreated:
-			timers[e.ID] = b.FireAt
+			timers[e.ID] = b
 		case *history.TimerFired:
 			fired[b.TimerID]++
-			if due, ok := timers[b.TimerID]; !ok || clock.Before(due) {
-				complain("G6: event %d: timer %d, due %v, fired at %v", i, b.TimerID, due, clock)
+			if timer := timers[b.TimerID]; timer == nil {
+				complain("G6: event %d: timer %d fired, but was never created", i, b.TimerID)
+			} else if timer.Step == nil && clock.Before(timer.FireAt) { // the grace of a step ends when its function does
+				complain("G6: event %d: timer %d, due %v, fired at %v", i, b.TimerID, timer.FireAt, clock)
 			}
 		case *history.ExecutionCompleted:
 			ends++

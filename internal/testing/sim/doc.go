@@ -14,6 +14,7 @@
 //   - no timer fired early or twice (G6)
 //   - stale entries were refused (G7)
 //   - all this holds while nodes go to the next release and back, and when the format level rises (G15)
+//   - all this holds for runs that began under old rules, too, whichever process continues them
 //   - no acknowledged operation of an entity is lost, doubled or reordered while nodes have two releases of
 //     the user's code, with other operations and state types
 //   - a new cluster with more, fewer or as many partitions continues from a backup, both under faults (G16)

@@ -47,9 +47,6 @@ func (m *nemesis) strikeDrain(ctx context.Context, s strike) error {
 		_, err := n.DrainNode(ctx, name)
 		return err
 	})
-	if errors.Is(err, cluster.ErrNeedsUpgrade) {
-		return errQuiet
-	}
 	if err == nil {
 		err = m.checkDrained(ctx, s)
 	}
@@ -103,14 +100,14 @@ func (m *nemesis) awaitDrained(victim *node) error {
 	})
 }
 
-// insistOn repeats a call on a node until it succeeds, or needs an upgrade, for at most drainTimeout. It outlasts the
+// insistOn repeats a call on a node until it succeeds, for at most drainTimeout. It outlasts the
 // life of the faults, because the last checks need all nodes.
 func (m *nemesis) insistOn(n *node, call func(context.Context, *cluster.Node) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for {
 		err := call(ctx, m.running(m.index(n)))
-		if err == nil || errors.Is(err, cluster.ErrNeedsUpgrade) || !pause(ctx, 200*time.Millisecond) {
+		if err == nil || !pause(ctx, 200*time.Millisecond) {
 			return err
 		}
 	}

@@ -54,7 +54,7 @@ func errandWorker(failed func(error)) *testworker.Worker {
 	}
 }
 
-// errandTags are for every other activity. An errand that has begun below format level 6 ignores them.
+// errandTags are for every other activity.
 var errandTags = [2]map[string]string{{"reprise.envelope": "true", "reprise.attempts": "5", "reprise.backoff": "10ms"}}
 
 // workOnErrand fails its first attempt if it gets an envelope. So its errand fails unless all tags or none have an effect.
@@ -121,19 +121,10 @@ type startedErrand struct {
 	ref leader.InstanceRef
 }
 
-// startErrands starts errands until ctx ends. At some point, their task hub may get edition 2.
+// startErrands starts errands until ctx ends.
 func (c *client) startErrands(ctx context.Context) {
-	hasEdition := false
 	for pause(ctx, time.Duration(c.rng.IntN(8000))*time.Millisecond) {
-		if !c.managed.Load() {
-			continue
-		}
 		e := errand{Token: c.rng.Uint64() >> 12, Activities: 1 + c.rng.IntN(3), Depth: c.rng.IntN(2)}
-		if n := c.world.running(0); n != nil && !hasEdition && e.Token%10 == 0 {
-			attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
-			hasEdition = n.SetTaskHub(attempt, errandHub, &history.HubSettings{Edition: 2}) == nil
-			cancel()
-		}
 		if ref, ok := c.startIn(errandHub, "errand-", errandName, e); ok {
 			c.mu.Lock()
 			c.errands = append(c.errands, startedErrand{e, ref})

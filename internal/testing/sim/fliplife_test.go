@@ -65,7 +65,7 @@ func (f *flipLife) tune(c *cluster.Config) {
 	c.TuneRaft = func(c *raftlog.Config) {
 		usual(c)
 		c.MemTableBytes, c.CacheBytes, c.LogCacheBytes = 128<<10, 1, 1
-		c.EntryFilesFrom = func() int { return 2 << 10 }
+		c.EntryFilesFrom = 2 << 10
 		if f.shortLogs {
 			c.SnapshotLogBytes, c.TrailingLogBytes, c.CatchUpBytes, c.TruncateEntries = 16<<10, 1, 1, 1
 		}

@@ -63,7 +63,6 @@ func (l *workload) liveThroughFreeze(o Options, book *ledger) (saved *backup, re
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
-	l.raiseLevel(ctx)
 	var clients sync.WaitGroup
 	for i := range o.Clients {
 		clients.Go(func() {

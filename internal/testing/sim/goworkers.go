@@ -4,13 +4,11 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	api "github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -31,7 +28,7 @@ const (
 	InNodes Placement = iota
 	// InBoth has Go workers beside nodes that bind the same code.
 	InBoth
-	// InGoWorkers has nodes that bind no code. It needs an odd seed, because the release before has no Go workers.
+	// InGoWorkers has nodes that bind no code.
 	InGoWorkers
 )
 
@@ -188,16 +185,8 @@ func (f *fleet) start(oldCode bool) {
 	}
 	f.workers = append(f.workers, g)
 	f.running.Go(func() {
-		for !f.managed.Load() && pause(ctx, time.Second) { // a node of the release before would send it away for good
-		}
-		run := func() error {
-			return worker.Run(ctx, c, code, worker.WithName(name), worker.WithProgram(fmt.Sprint("old: ", oldCode)),
-				worker.WithStopGrace(stopGrace), worker.WithLogger(f.world.logger))
-		}
-		err := run()
-		for sentAwayAsTooNew(err) && pause(ctx, time.Second) { // as its supervisor would
-			err = run()
-		}
+		err := worker.Run(ctx, c, code, worker.WithName(name), worker.WithProgram(fmt.Sprint("old: ", oldCode)),
+			worker.WithStopGrace(stopGrace), worker.WithLogger(f.world.logger))
 		if ctx.Err() == nil {
 			f.complain("the Go worker %s ended by itself: %v", name, err)
 		}
@@ -206,11 +195,6 @@ func (f *fleet) start(oldCode bool) {
 			f.complain("close the client of the Go worker %s: %v", name, err)
 		}
 	})
-}
-
-// sentAwayAsTooNew reports whether a worker has met a node that has not heard of the upgrade yet.
-func sentAwayAsTooNew(err error) bool {
-	return errors.Is(err, api.ErrRefused) && strings.Contains(err.Error(), cluster.ErrNeedsUpgrade.Error())
 }
 
 // calm ends all faults of workers, and begins no more until [fleet.unleash]. Two workers then have the new release

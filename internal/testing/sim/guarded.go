@@ -23,7 +23,6 @@ type purchase struct {
 
 var (
 	buy       = reprise.NewOrchestrator[purchase, uint64]("sim.buy")
-	buy2      = reprise.NewOrchestrator[purchase, uint64]("sim.buy2").Edition(2)
 	firstCard = reprise.NewActivity[job, uint64]("sim.first_card")
 	apology   = reprise.NewActivity[job, uint64]("sim.apology")
 
@@ -33,7 +32,6 @@ var (
 
 func bindPurchases(r *reprise.Registry, w *workshop) {
 	reprise.Bind(r, buy, runPurchase)
-	reprise.Bind(r, buy2, runPurchase)
 	reprise.Bind(r, firstCard, w.work)
 	reprise.Bind(r, apology, w.work)
 }
@@ -65,18 +63,18 @@ func runPurchase(o *reprise.Orchestration, p purchase) (uint64, error) {
 type purchasing struct {
 	purchase
 	ref   leader.InstanceRef
-	guard *history.Guard // nil in edition 2
+	guard *history.Guard // nil means the same as one without decisions
 }
 
 func (c *client) purchase() {
-	token, name := c.rng.Uint64()>>12, buy2.Name()
+	token := c.rng.Uint64() >> 12
 	p := purchasing{purchase: purchase{token, token + 1, token + 2, token + 3, c.rng.IntN(3) == 0, c.rng.IntN(3) == 0}}
 	if c.rng.IntN(2) == 0 {
-		name, p.guard = buy.Name(), &history.Guard{}
+		p.guard = &history.Guard{}
 	}
 	c.workshop.breakAll(p.First, p.Ship)
 	var ok bool
-	if p.ref, ok = c.startBanking("purchase-", name, p.purchase); !ok {
+	if p.ref, ok = c.startBanking("purchase-", buy.Name(), p.purchase); !ok {
 		return
 	}
 	c.mu.Lock()

@@ -96,9 +96,6 @@ type limiterManager interface {
 // wait. [permitWatch] checks what happens.
 func (c *client) useLimiters(ctx context.Context) {
 	for pause(ctx, time.Duration(c.rng.IntN(1000))*time.Millisecond) {
-		if !c.managed.Load() {
-			continue
-		}
 		ref, _ := c.startIn("sim", "consume-", consume.Name(), c.providerCalls())
 		if c.rng.IntN(5) == 0 && pause(ctx, time.Duration(c.rng.IntN(3000))*time.Millisecond) {
 			who := c.identity()
@@ -144,9 +141,6 @@ func (c *client) tuneLimiter(ctx context.Context) {
 			c.complain("G37: %s", seen)
 			return
 		}
-		if !c.managed.Load() {
-			continue
-		}
 		change := history.LimiterChange{Limiter: tunedLimiter.Name(), Open: true}
 		switch n := c.rng.IntN(8); n {
 		case 0:
@@ -182,7 +176,7 @@ func (c *client) changeLimiter(change history.LimiterChange) error {
 func (l *workload) checkLimiters() {
 	c := l.client(871, 10)
 	problem := ""
-	for deadline := time.Now().Add(healTime); l.managed.Load() && time.Now().Before(deadline); time.Sleep(time.Second) { // polls, in simulated time
+	for deadline := time.Now().Add(healTime); time.Now().Before(deadline); time.Sleep(time.Second) { // polls, in simulated time
 		if problem = c.unfinishedConsumer(); problem == "" || l.world.permits.problem() != "" {
 			break
 		}

@@ -42,9 +42,6 @@ func (c *client) takeStock(ctx context.Context) {
 	c.stocks = append(c.stocks, s)
 	c.mu.Unlock()
 	for pause(ctx, time.Duration(c.rng.IntN(2000))*time.Millisecond) {
-		if !c.managed.Load() {
-			continue
-		}
 		c.change(s)
 		if c.rng.IntN(2) == 0 {
 			c.list(s, c.randomSelection())
@@ -223,8 +220,7 @@ func (l *workload) checkLists() {
 	}
 }
 
-// checkPurged looks for purged orchestrations in everything that the cluster stores. Only requests from before
-// the upgrade are still remembered, for some minutes.
+// checkPurged looks for purged orchestrations in everything that the cluster stores.
 func (l *workload) checkPurged() {
 	purged := map[string]bool{}
 	for _, s := range l.stocks {

@@ -311,7 +311,7 @@ func (m *nemesis) strikeCompaction(ctx context.Context, s strike) error {
 	compacting, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if _, err := m.running(m.index(s.other)).CompactNode(compacting, string(s.victim.name)); err != nil {
-		return errQuiet // the format level is too low, or another fault still lasts
+		return errQuiet // another fault still lasts
 	}
 	return m.strikeCrash(ctx, s)
 }

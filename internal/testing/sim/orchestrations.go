@@ -152,7 +152,16 @@ func strayID(p plan) history.InstanceID {
 	return history.InstanceID(fmt.Sprintf("stray-%d", p.Seed))
 }
 
+// runMixed follows a plan. A child that has lost a race ends as canceled, whatever became of its last step.
 func runMixed(o *reprise.Orchestration, p plan) (uint64, error) {
+	sum, err := takeSteps(o, p)
+	if err != nil && o.Canceled() != nil {
+		return 0, o.Canceled()
+	}
+	return sum, err
+}
+
+func takeSteps(o *reprise.Orchestration, p plan) (uint64, error) {
 	var sum uint64
 	for i, s := range p.steps() {
 		switch s.kind {
@@ -181,9 +190,11 @@ func runMixed(o *reprise.Orchestration, p plan) (uint64, error) {
 			}
 			sum = sum*31 + uint64(i)
 		case "race":
-			// The activity may or may not be faster than the timeout.
+			// The activity may or may not be faster than the timeout. If that cancels an attempt which fails, no retry follows.
+			began := o.Now()
 			_, err := reprise.WithTimeout(o, s.nap, work.Start(o, s.jobs[0]))
-			if err != nil && !errors.Is(err, reprise.ErrTimeout) {
+			notRetried := errors.Is(err, errFlaky) && o.Now().Sub(began) >= s.nap
+			if err != nil && !errors.Is(err, reprise.ErrTimeout) && !notRetried {
 				return 0, fmt.Errorf("step %d: %w", i, err)
 			}
 		case "children":
@@ -266,8 +277,11 @@ func (l *ledger) registry(node peer.NodeID) *reprise.Registry {
 
 // code returns the functions that nodes and Go workers have in common.
 func (l *ledger) code(node peer.NodeID) *reprise.Registry {
-	r := reprise.NewRegistry(reprise.WithLogger(quiet), reprise.WithActivityInterceptor(l.stops.watch), reprise.WithActivityInterceptor(l.drains.watch),
-		reprise.WithActivityInterceptor(l.countBegun))
+	options := []reprise.RegistryOption{
+		reprise.WithLogger(quiet), reprise.WithActivityInterceptor(l.stops.watch), reprise.WithActivityInterceptor(l.drains.watch),
+		reprise.WithActivityInterceptor(l.countBegun),
+	}
+	r := newRegistry(node, options...)
 	reprise.Bind(r, mixed, runMixed)
 	reprise.Bind(r, reach, runReach)
 	reprise.Bind(r, collect, runCollect)
@@ -283,7 +297,8 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	reprise.Bind(r, stuck, runStuck)
 	reprise.Bind(r, stubborn, l.workshop.work)
 	bindSchedules(r, l.timesheet)
-	bindParcels(r, func(ctx context.Context) { l.note(ctx, node, true) })
+	parcels := reprise.NewRegistry(options...) // under old rules, a canceled call does not return its outcome
+	bindParcels(parcels, func(ctx context.Context) { l.note(ctx, node, true) })
 	bindEndless(r, func(ctx context.Context) { l.note(ctx, node, true) })
 	reprise.Bind(r, hold, func(o *reprise.Orchestration, _ reprise.None) (reprise.None, error) {
 		o.Sleep(10_000 * time.Hour)
@@ -305,5 +320,5 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 		l.note(ctx, node, true)
 		return 0, errFatal
 	})
-	return r.With(l.workshop.vault.registry())
+	return r.With(parcels).With(l.workshop.vault.registry(node))
 }

@@ -93,9 +93,6 @@ func (c *client) useQueues(ctx context.Context) {
 			c.complain("G36: %s", seen)
 			return
 		}
-		if !c.managed.Load() {
-			continue
-		}
 		who, send := c.identity(), c.queueRequest()
 		_, _ = c.ask(&who, func(ctx context.Context, node caller) error { // each outcome is allowed
 			err := send(ctx, node, who)
@@ -137,6 +134,7 @@ func (c *client) queueRequest() func(context.Context, caller, leader.RequestIden
 		change.Declared = new(q.Limits()) // or the queue could lack its limit for all keys
 	}
 	n := c.rng.IntN(24)
+	forkAt := 3 + c.rng.Int64N(2) // the end of the first turn, under old rules and under new ones
 	return func(ctx context.Context, node caller, who leader.RequestIdentity) (err error) {
 		execution = tried(execution)
 		switch n {
@@ -151,14 +149,14 @@ func (c *client) queueRequest() func(context.Context, caller, leader.RequestIden
 		case 6:
 			_, err = node.Restart(ctx, cluster.RestartRequest{Instance: own, As: own.ID, Execution: execution, Identity: who})
 		case 7, 8:
-			_, err = node.Fork(ctx, cluster.ForkRequest{Instance: some, Event: 3, As: own.ID, Execution: execution, Identity: who})
+			_, err = node.Fork(ctx, cluster.ForkRequest{Instance: some, Event: forkAt, Undone: allowRepeats, As: own.ID, Execution: execution, Identity: who})
 		case 9, 10:
 			_, err = node.ChangeQueue(ctx, "sim", change, who)
 		case 11, 12, 13:
 			ref := leader.InstanceRef{Hub: "sim", ID: history.InstanceID("usher-" + who.ID)}
 			_, err = node.StartInstance(ctx, leader.StartRequest{Instance: ref, Name: usher.Name(), Input: input, Execution: execution, Identity: who})
 		default:
-			_, err = node.StartInstance(ctx, leader.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Queue: entry})
+			_, err = node.StartInstance(ctx, leader.StartRequest{Instance: own, Name: guest.Name(), Input: input, Execution: execution, Identity: who, Queue: entry, Reuse: leader.DefaultReuse()})
 		}
 		return err
 	}

@@ -240,6 +240,16 @@ func (c *client) repair() {
 	_, _ = c.rewindUntilDone(r) // checkRepaired goes on if the cluster does not answer
 }
 
+// runAgain decides that no later step has replaced the failed steps with these names. Code that reaches its later steps
+// only after them would park without that. It must still claim all steps that have succeeded.
+func runAgain(names ...string) *history.Guard {
+	g := &history.Guard{}
+	for _, name := range names {
+		g.Decisions = append(g.Decisions, history.Decision{Choice: history.RunAgain, Step: name})
+	}
+	return g
+}
+
 // rewindUntilDone repairs one thing and rewinds the orchestration, until it completes.
 func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
 	for {
@@ -263,7 +273,7 @@ func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
 			ref.ID = childOf(ref.ID)
 		}
 		c.workshop.repairOne(&r.plan)
-		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Identity: c.identity()}
+		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(delicate.Name(), breakable.Name()), Identity: c.identity()}
 		if err, _ := c.ask(&rewind.Identity, func(ctx context.Context, node caller) error { return node.Rewind(ctx, rewind) }); err != nil {
 			return got, err
 		}
@@ -275,18 +285,32 @@ func (c *client) rewindUntilDone(r repairing) (got leader.Instance, err error) {
 // repaired, and that no activity ran again after its success (G4).
 func (l *workload) checkRepaired() {
 	c := l.client(0, 6)
+	c.patience = healTime // a run waits for the grace of an attempt that was lost
 	for _, r := range l.repaired {
 		if l.enough() {
 			return
 		}
 		got, err := c.rewindUntilDone(r)
 		if want := fmt.Sprint(r.plan.expected()); err != nil || got.Status != history.Completed || string(got.Output) != want {
-			l.complain("G1: %s, which was repaired and rewound, is %v with output %s, want Completed with %s; %v, failure %+v, waits for %q",
-				r.ref.ID, got.Status, got.Output, want, err, got.Failure, got.Waiting)
+			l.complain("G1: %s, which was repaired and rewound, is %v with output %s, want Completed with %s; %v, failure %+v; %s",
+				r.ref.ID, got.Status, got.Output, want, err, got.Failure, c.whyOpen(r.ref))
 			continue
 		}
 		for _, problem := range l.workshop.problems(&r.plan) {
 			l.complain("G4: %s: %s", r.ref.ID, problem)
 		}
 	}
+}
+
+// whyOpen explains, for a complaint, why an orchestration does not move.
+func (c *client) whyOpen(ref leader.InstanceRef) (text string) {
+	err, _ := c.ask(nil, func(ctx context.Context, node caller) error {
+		answer, err := node.Why(ctx, ref)
+		text = fmt.Sprint(answer.Sentences)
+		return err
+	})
+	if err != nil {
+		return err.Error()
+	}
+	return text
 }

@@ -46,8 +46,8 @@ type backup struct {
 func (c *client) backUp(ctx context.Context) *backup {
 	for i := 0; pause(ctx, time.Second); i++ {
 		n := c.world.running(i % len(c.world.nodes))
-		if n == nil || !c.managed.Load() {
-			continue // older releases have no backups
+		if n == nil {
+			continue
 		}
 		c.startSenders(ctx)
 		b := c.known()
@@ -201,7 +201,6 @@ func (b *backup) checkRestored(o Options, book *ledger, old *workload) []string 
 	if err := world.strikeWithoutRest(ctx); err != nil {
 		return []string{"G16: " + err.Error()}
 	}
-	l.managed.Store(true) // or there would be no backup
 	l.acked, l.banked, l.senders = b.acked, b.banked, b.senders
 	for i, s := range old.schedules {
 		// The timesheet has the runs of both clusters. Only an entity knows which times have run in this one.

@@ -54,6 +54,7 @@ type Options struct {
 type Report struct {
 	Options     Options
 	Acked       int // acknowledged starts
+	OldRules    int // those of them that began under old rules
 	Unknown     int // starts with unknown outcome
 	Listed      int // orchestrations that were sent events, all acknowledged
 	Banked      int // payments and audits that were acknowledged
@@ -86,6 +87,7 @@ type Report struct {
 const (
 	minLeaderships = 50
 	minAcked       = 4000
+	minOfEachRules = 400
 	minStale       = 20
 	minBanked      = 500
 
@@ -116,6 +118,9 @@ func (r Report) Void() string {
 	}
 	if r.Acked < minAcked {
 		void = append(void, fmt.Sprintf("%d acknowledged starts, at least %d are needed", r.Acked, minAcked))
+	}
+	if r.OldRules < minOfEachRules || r.Acked-r.OldRules < minOfEachRules {
+		void = append(void, fmt.Sprintf("%d of %d runs under old rules, at least %d with and without them are needed", r.OldRules, r.Acked, minOfEachRules))
 	}
 	if r.Banked < minBanked {
 		void = append(void, fmt.Sprintf("%d payments and audits, at least %d are needed", r.Banked, minBanked))
@@ -177,7 +182,7 @@ func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d decisions, %d freed by hand, %d on workers, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities, %d of them on Go workers\n",
 		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Decided, r.Freed, r.OnWorkers, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects, r.OnGoWorkers)
-	fmt.Fprintf(&b, "%d runs admitted by queues, %d attempts with a permit, %d items of streams, %d retracted, %d kept at heartbeats\n", r.Admitted, r.Permitted, r.Streamed, r.Retracted, r.Resumed)
+	fmt.Fprintf(&b, "%d runs under old rules, %d admitted by queues, %d attempts with a permit, %d items of streams, %d retracted, %d kept at heartbeats\n", r.OldRules, r.Admitted, r.Permitted, r.Streamed, r.Retracted, r.Resumed)
 	b.WriteString("faults:")
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
@@ -216,7 +221,7 @@ func Run(o Options) Report {
 	onGoWorkers := 0
 	report := func() Report {
 		r := Report{
-			Options: o, Acked: len(load.acked), Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Decided: int(load.decided.Load()), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
+			Options: o, Acked: len(load.acked), OldRules: load.oldRuns, Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Decided: int(load.decided.Load()), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
 			Streamed: load.chats.words, Retracted: load.chats.retracted, Resumed: load.chats.resumed,
 			Admitted: world.places.countAdmitted(), Permitted: world.permits.countPermitted(), Stale: world.staleRejected(), OnGoWorkers: onGoWorkers, Faults: hurt.done, Problems: load.problems,
 		}

@@ -123,9 +123,6 @@ func (c *client) randomSchedule() *scheduled {
 func (c *client) keepSchedules(ctx context.Context) {
 	var created []*scheduled
 	for pause(ctx, time.Duration(c.rng.IntN(12_000))*time.Millisecond) {
-		if !c.managed.Load() {
-			continue
-		}
 		if len(created) > 0 && c.rng.IntN(2) == 0 {
 			c.disturb(ctx, created[max(0, len(created)-1-c.rng.IntN(3))])
 			continue

@@ -16,6 +16,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -148,8 +149,8 @@ type sealedRun struct {
 	steps []sealedStep
 }
 
-func (v *vault) registry() *reprise.Registry {
-	r := reprise.NewRegistry(reprise.WithLogger(quiet), reprise.WithCodec(sealing{}))
+func (v *vault) registry(node peer.NodeID) *reprise.Registry {
+	r := newRegistry(node, reprise.WithLogger(quiet), reprise.WithCodec(sealing{}))
 	reprise.Bind(r, sealedOrder, runSealed)
 	reprise.Bind(r, sealedChild, func(o *reprise.Orchestration, s sealedStep) (int, error) { return sealedWork.Call(o, s) })
 	reprise.Bind(r, sealedWork, v.work)
@@ -267,7 +268,7 @@ func (c *client) rewindSealed(r sealedRun) (got leader.Instance, err error) {
 			return got, err
 		}
 		c.workshop.vault.repair(r)
-		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Identity: c.identity()}
+		rewind := leader.RewindRequest{Instance: r.ref, Reason: "it is repaired", Guard: runAgain(sealedWork.Name(), sealedChild.Name()), Identity: c.identity()}
 		if err, _ := c.ask(&rewind.Identity, func(ctx context.Context, node caller) error { return node.Rewind(ctx, rewind) }); err != nil {
 			return got, err
 		}
@@ -275,13 +276,16 @@ func (c *client) rewindSealed(r sealedRun) (got leader.Instance, err error) {
 	}
 }
 
+// allowRepeats lets a fork run the later steps of its original again.
+var allowRepeats = history.Undone("").AllowRepeats()
+
 // forkAt starts a fork that waits for the activity at a place.
 func (c *client) forkAt(of leader.InstanceRef, place int) (leader.InstanceRef, error) {
 	events, err := c.history(of, "")
 	if err != nil {
 		return of, err
 	}
-	req := cluster.ForkRequest{Instance: of, Execution: c.newExecution(), Identity: c.identity()}
+	req := cluster.ForkRequest{Instance: of, Undone: allowRepeats, Execution: c.newExecution(), Identity: c.identity()}
 	req.As = history.InstanceID(fmt.Sprintf("%s-fork%d", of.ID, place))
 	req.Event = 1 + int64(slices.IndexFunc(events, func(e history.Event) bool {
 		var s sealedStep
@@ -300,6 +304,7 @@ func (c *client) forkAt(of leader.InstanceRef, place int) (leader.InstanceRef, e
 // codec, and must run nothing but that step.
 func (l *workload) checkSealed() {
 	c, v := l.client(0, 16), &l.workshop.vault
+	c.patience = healTime // a run waits for the grace of an attempt that was lost
 	for _, r := range v.orders {
 		if l.enough() {
 			return
@@ -328,7 +333,7 @@ func (l *workload) checkSealed() {
 func (l *workload) checkSealedEnd(c *client, r sealedRun, places []int, operations int) bool {
 	got, err := c.rewindSealed(r)
 	if err != nil || got.Status != history.Completed {
-		l.complain("G1: %s, which was repaired and rewound, is %v; %v, failure %+v, waits for %q", r.ref.ID, got.Status, err, got.Failure, got.Waiting)
+		l.complain("G1: %s, which was repaired and rewound, is %v; %v, failure %+v; %s", r.ref.ID, got.Status, err, got.Failure, c.whyOpen(r.ref))
 		return false
 	}
 	if n, err := reprise.DecodePayload[int](sealing{}, "output", got.Output); err != nil || n != operations {

@@ -62,6 +62,7 @@ func TestSimulation(t *testing.T) {
 	var sum Report
 	for _, r := range slices.Repeat(reports, dose.Hunt(8, 1)) { // 12 minutes instead of 42 must reach an eighth of the bounds
 		sum.Acked += r.Acked
+		sum.OldRules += r.OldRules
 		sum.Leaderships += r.Leaderships
 		sum.Stale += r.Stale
 		sum.Banked += r.Banked
@@ -119,7 +120,7 @@ func checkReport(t *testing.T, r Report) {
 	}
 }
 
-// zonesOf gives zones to two lives of three. With an even seed, the nodes get them in the upgrade.
+// zonesOf gives zones to two lives of three.
 func zonesOf(seed uint64) []string {
 	if seed%3 == 2 && !strings.Contains(*only, zoneFault.name) {
 		return nil
@@ -127,7 +128,7 @@ func zonesOf(seed uint64) []string {
 	return []string{"a", "b", "c"}
 }
 
-// placementOf gives Go workers to half of the lives. With an even seed, they come after the upgrade.
+// placementOf gives Go workers to half of the lives.
 func placementOf(seed uint64) Placement {
 	return []Placement{InNodes, InGoWorkers, InBoth, InNodes}[seed%4]
 }

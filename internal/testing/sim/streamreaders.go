@@ -111,7 +111,7 @@ func (c *client) read(ctx context.Context, ref leader.InstanceRef, r *reading) {
 			r.err = err
 		}
 		if err != nil || r.err != nil {
-			pause(ctx, time.Second) // the cluster may lack the format level
+			pause(ctx, time.Second)
 			continue
 		}
 		req.Epoch, req.Run = page.Epoch, page.Run
@@ -164,7 +164,7 @@ func (c *client) readAsClient(ctx context.Context, ref leader.InstanceRef, r *re
 		for it, err := range api.Read(ctx, conn, ref.ID, r.stream, api.After(r.cursor)) {
 			if err == nil {
 				r.take(it)
-			} else if ctx.Err() == nil && !errors.Is(err, api.ErrUnavailable) && (r.cursor != "" || !sentAwayAsTooNew(err)) {
+			} else if ctx.Err() == nil && !errors.Is(err, api.ErrUnavailable) {
 				r.err = err
 			}
 			if err != nil || r.err != nil || c.rng.IntN(20) == 0 {

@@ -35,16 +35,11 @@ type chats struct {
 type startedChat struct {
 	ref     leader.InstanceRef
 	readers []*reading
-	exact   bool // it began at the newest format level, where only the results that the code gets keep their items
 }
 
-// startChats starts chats until ctx ends, and interferes with some. A few begin before the cluster has the format
-// level for streams.
+// startChats starts chats until ctx ends, and interferes with some.
 func (c *client) startChats(ctx context.Context) {
 	for pause(ctx, time.Duration(c.rng.IntN(12000))*time.Millisecond) {
-		if !c.managed.Load() && c.rng.IntN(4) > 0 {
-			continue
-		}
 		ref, ok := c.startChat(10 * time.Second)
 		if ok && c.rng.IntN(2) == 0 && pause(ctx, time.Duration(c.rng.IntN(3000))*time.Millisecond) {
 			c.interfere(ctx, ref)
@@ -54,12 +49,11 @@ func (c *client) startChats(ctx context.Context) {
 
 // startChat starts a chat and its readers. turn is the timeout of their requests.
 func (c *client) startChat(turn time.Duration) (leader.InstanceRef, bool) {
-	exact := c.managed.Load()
 	ref, ok := c.startIn("sim", "chat-", chatter.Name(), chat{Seed: 1 + c.rng.Uint64()>>12})
 	if !ok {
 		return ref, false
 	}
-	s := startedChat{ref: ref, exact: exact}
+	s := startedChat{ref: ref}
 	kinds := []readerKind{slowReader, finalReader, clientReader}
 	for _, stream := range []reprise.Stream[word]{plainWords, keptWords} {
 		s.readers = append(s.readers, &reading{kind: liveReader, stream: stream}, &reading{kind: kinds[c.rng.IntN(len(kinds))], stream: stream})
@@ -81,7 +75,7 @@ func (c *client) startChat(turn time.Duration) (leader.InstanceRef, bool) {
 // interfere does to a chat what an operator can do. Each outcome is allowed.
 func (c *client) interfere(ctx context.Context, ref leader.InstanceRef) {
 	who, n := c.identity(), c.rng.IntN(4)
-	activity := leader.PendingActivity{Instance: ref, TaskID: c.rng.Int32N(2)}
+	activity := leader.PendingActivity{Instance: ref, TaskID: c.rng.Int32N(3)}
 	_, _ = c.byHand(&who, func(ctx context.Context, node caller) error {
 		switch n {
 		case 0:
@@ -115,9 +109,6 @@ func (c *chats) stopReaders(grace time.Duration) {
 // checkStreams checks the streams of all chats (G39). Two more chats run without faults. The requests of their
 // readers do not time out, so a leader must wake them for each item and for the end.
 func (l *workload) checkStreams() {
-	if !l.managed.Load() {
-		return // the life has ended before the upgrade, so chats cannot end
-	}
 	c := l.client(879, uint64(len(l.acked)))
 	c.serial = int(l.began.Unix()) // a restored cluster shares the transcript, so its chats need other IDs
 	for _, s := range l.chats.started {
@@ -144,7 +135,7 @@ func (l *workload) checkStreams() {
 
 // checkChat compares all readers of a chat with one that begins now, and that one with what the chat has done.
 func (c *client) checkChat(s startedChat) error {
-	did, err := c.recordOf(s.ref, s.exact)
+	did, err := c.recordOf(s.ref)
 	if err != nil {
 		return err
 	}
@@ -179,7 +170,7 @@ func (c *client) checkChat(s startedChat) error {
 
 // recordOf waits for the end of a chat, and returns what its history and its status say of all its executions.
 // Replies is complete for the parts from Round on. Of earlier rounds, it has those that the code has waited for.
-func (c *client) recordOf(ref leader.InstanceRef, exact bool) (did chat, err error) {
+func (c *client) recordOf(ref leader.InstanceRef) (did chat, err error) {
 	got, err := c.awaitEnd(ref)
 	if err != nil || got.Status == history.Failed {
 		return did, fmt.Errorf("it is %v; %v, failure %+v, parked %q, waits for %q", got.Status, err, got.Failure, got.Parked, got.Waiting)
@@ -202,10 +193,8 @@ func (c *client) recordOf(ref leader.InstanceRef, exact bool) (did chat, err err
 		case history.OrchestratorStarted:
 			clear(arrived)
 		case *history.TaskCanceled:
-			if number, ok := arrived[b.TaskID]; ok && exact {
+			if number, ok := arrived[b.TaskID]; ok {
 				did.Replies[number] = reply{}
-			} else if ok {
-				did.unclear[number] = true
 			}
 		case *history.LocalTaskRun:
 			result = b.Result
@@ -222,9 +211,6 @@ func (c *client) recordOf(ref leader.InstanceRef, exact bool) (did chat, err err
 	}
 	for _, number := range arrived { // the code may have ended before
 		did.unclear[number] = true
-	}
-	if got.Status == history.Terminated && !exact { // a success that waited in the inbox is final, but not in the history
-		did.Round++
 	}
 	if got.CustomStatus != nil {
 		err = errors.Join(err, json.Unmarshal(got.CustomStatus, &did.Published))

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// parcel is the input of an orchestration of edition 2, which cancels its only activity and returns how that has ended.
+// parcel is the input of an orchestration that cancels its only activity and returns how that has ended.
 type parcel struct {
 	CancelAfter, Takes time.Duration
 	// Heeds is set if the activity declines when its context ends. Otherwise it ships all the same.
@@ -20,7 +20,7 @@ type parcel struct {
 }
 
 var (
-	recallParcel  = reprise.NewOrchestrator[parcel, string]("sim.recall").Edition(2)
+	recallParcel  = reprise.NewOrchestrator[parcel, string]("sim.recall")
 	shipParcel    = reprise.NewActivity[parcel, string]("sim.ship", reprise.Retry(100, 200*time.Millisecond))
 	errNotShipped = reprise.NewError("sim.not_shipped", "not shipped")
 )

@@ -14,8 +14,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// manager has the methods of a node with which instances are managed. A cluster that is not upgraded yet
-// refuses them.
+// manager has the methods of a node with which instances are managed.
 type manager interface {
 	Suspend(context.Context, leader.SuspendRequest) error
 	Resume(context.Context, leader.ResumeRequest) error
@@ -32,7 +31,6 @@ type manager interface {
 
 // Operations on shared IDs. Most are those that show or change who owns the ID.
 var (
-	oldActions = []action{actStart, actTerminate, actStatus, actStatus}
 	allActions = []action{
 		actStart, actStart, actTerminate, actTerminate, actStatus, actStatus, actStatus, actStatus,
 		actSuspend, actResume, actPurge, actRestart,
@@ -99,11 +97,7 @@ func (c *client) touch(name string) {
 		c.registers[id] = r
 	}
 	c.mu.Unlock()
-	actions := oldActions
-	if c.managed.Load() {
-		actions = allActions
-	}
-	in := asked{action: actions[c.rng.IntN(len(actions))], execution: c.newExecution()}
+	in := asked{action: allActions[c.rng.IntN(len(allActions))], execution: c.newExecution()}
 	end := r.call(c.number, in)
 	if end == nil {
 		return
@@ -122,7 +116,10 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 		switch in.action {
 		case actStart:
 			execution = tried(execution)
-			_, err := node.StartInstance(ctx, leader.StartRequest{Instance: ref, Execution: execution, Name: hold.Name(), Tags: map[string]string{"digit": lastDigit(ref.ID)}, Identity: identity})
+			_, err := node.StartInstance(ctx, leader.StartRequest{
+				Instance: ref, Execution: execution, Name: hold.Name(), Tags: map[string]string{"digit": lastDigit(ref.ID)},
+				Reuse: leader.DefaultReuse(), Identity: identity,
+			})
 			return err
 		case actRestart:
 			execution = tried(execution)

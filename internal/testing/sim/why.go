@@ -17,9 +17,6 @@ import (
 // keepAsking asks again and again why the open orchestrations do not move, while faults happen (G18).
 func (c *client) keepAsking(ctx context.Context) {
 	for pause(ctx, 20*time.Second) {
-		if !c.managed.Load() {
-			continue
-		}
 		open, _ := c.listOpen()
 		for _, ref := range open {
 			if ctx.Err() == nil {
@@ -35,7 +32,7 @@ func (l *workload) checkExplanations() {
 	c := l.client(0, 8)
 	c.patience = 5 * time.Minute // nodes may still be starting
 	open, complete := c.listOpen()
-	if !complete && l.managed.Load() {
+	if !complete {
 		l.complain("G18: after all faults, the cluster does not list the open orchestrations")
 	}
 	for _, ref := range open {

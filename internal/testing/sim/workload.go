@@ -53,7 +53,6 @@ type workload struct {
 	explained atomic.Int64 // answers to why an open orchestration does not move
 	beacons   beacons
 	chats     chats
-	managed   atomic.Bool // the cluster has the format level for [manager]
 
 	mu        sync.Mutex // guards all below
 	acked     []*acked
@@ -74,6 +73,7 @@ type workload struct {
 	journals  []journaling
 	schedules []*scheduled
 	onTime    int // scheduled times that ran
+	oldRuns   int // checked histories that began under old rules
 	problems  []string
 }
 
@@ -107,16 +107,17 @@ func (l *workload) endEarly(ctx context.Context, end func()) {
 	}
 }
 
-// raiseLevel raises the format level of the cluster once all nodes have the newest release. From then on
-// clients also use what older releases do not have.
+// raiseLevel raises the format level of the cluster once all nodes have the newest release.
 func (l *workload) raiseLevel(ctx context.Context) {
 	pause(ctx, time.Until(l.world.upgrade))
-	for i := 0; !l.managed.Load() && pause(ctx, time.Second); i++ {
+	for i := 0; pause(ctx, time.Second); i++ {
 		if n := l.world.running(i % len(l.world.nodes)); n != nil {
 			attempt, cancel := context.WithTimeout(ctx, 15*time.Second)
 			level, err := n.UpgradeCluster(attempt)
 			cancel()
-			l.managed.Store(err == nil && level == layout.FormatLevel)
+			if err == nil && level == layout.FormatLevel {
+				return
+			}
 		}
 	}
 }
@@ -155,21 +156,19 @@ func (c *client) run(ctx context.Context) {
 			c.cancel(ctx)
 		case n == 13:
 			c.keep(ctx)
-		case n == 12 && c.managed.Load() && c.rng.IntN(2) == 0:
+		case n == 12 && c.rng.IntN(2) == 0:
 			c.callCounter()
 		case n >= 10:
 			c.bank(ctx)
-		case n == 9 && c.managed.Load() && c.rng.IntN(2) == 0:
+		case n == 9 && c.rng.IntN(2) == 0:
 			if c.repair(); c.rng.IntN(2) == 0 {
 				c.purchase()
 			}
-		case n == 9 && c.managed.Load() && c.rng.IntN(2) == 0:
+		case n == 9 && c.rng.IntN(2) == 0:
 			c.free(ctx)
 		default:
 			c.readBack()
-			if c.managed.Load() {
-				c.recall()
-			}
+			c.recall()
 		}
 	}
 }
@@ -198,8 +197,6 @@ func (c *client) ask(identity *leader.RequestIdentity, try func(ctx context.Cont
 		case err == nil, errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrExists), errors.Is(err, leader.ErrFull),
 			errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrReplaced):
 			return err, true
-		case errors.Is(err, cluster.ErrNeedsUpgrade):
-			return err, !maybe // another node may have done it
 		case errors.As(err, &expired) && !maybe:
 			identity.Sent = expired.Clock
 			c.restamped.Add(1)

@@ -170,10 +170,11 @@ func (w *World) start(n *node) error {
 	first := n.level == 0 && n == w.nodes[0] // so the cluster begins with the older level
 	n.level = layout.FormatLevel
 	if time.Now().Before(w.upgrade) && (first || w.rng.IntN(2) == 0) {
-		n.level--
+		n.level = layout.OldestLevel
 	}
 	config := cluster.Config{
 		Name:            string(n.name),
+		Zone:            n.zone,
 		FormatLevel:     n.level,
 		DataDir:         "/data",
 		APIAddr:         apiAddress(n.name),
@@ -205,9 +206,6 @@ func (w *World) start(n *node) error {
 	}
 	if w.hardware.RoundTrip >= farRoundTrip {
 		config.Limits.InFlight = 0 // the leaders choose
-	}
-	if n.level >= layout.RolloutLevel { // the release before has no zones
-		config.Zone = n.zone
 	}
 	if w.tune != nil {
 		w.tune(&config)
