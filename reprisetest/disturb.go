@@ -188,16 +188,12 @@ func (in *injector) cancel(n *Node, f fault, hub history.TaskHub, id history.Ins
 // request calls the node in a goroutine, because the answer may need the end of the caller's turn.
 func (in *injector) request(n *Node, call func(context.Context) error) {
 	ctx := context.WithValue(n.t.Context(), own{}, true)
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	in.running++
+	done := in.runs()
 	go func() {
-		// The instance is missing if the test has purged it, or a crash has lost its start.
+		defer done()
+		// The instance is missing if it was purged, or a crash has lost its start.
 		if err := call(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrNotFound) {
 			n.watchdog.fail(fmt.Errorf("inject a fault: %w", err))
 		}
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		in.running--
 	}()
 }

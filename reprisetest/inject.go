@@ -39,7 +39,7 @@ type injector struct {
 	mu       sync.Mutex // guards the fields below
 	injected []fault
 	seen     baseline
-	running  int                            // how many functions of activities and own requests run now
+	running  int                            // how many attempts and own requests run now
 	tasks    map[string]leader.ActivityTask // by idempotency key; local activities have none
 	cutOff   map[string]context.Context     // attempts that wait for their double, by place
 }
@@ -63,6 +63,12 @@ func (in *injector) attach(n *Node) *reprise.Registry {
 func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
 	a := peek(ctx)
 	rank := fmt.Sprintf("activity %s %010d", in.places.rank(a.Instance, &history.ExecutionStarted{}), a.TaskID)
+	defer in.runs()()
+	defer func() {
+		if ctx.Err() != nil { // one cancellation ends many attempts at once, and the code waits for their outcomes
+			in.gate.pass(context.WithoutCancel(ctx), rank)
+		}
+	}()
 	wait := func(d time.Duration) bool { return sleep(ctx, d) && in.gate.pass(ctx, rank) }
 	if !wait(0) {
 		return interrupted(ctx)
@@ -94,6 +100,18 @@ func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFun
 		return crashIn(ctx, n)
 	}
 	return output, failure
+}
+
+// runs keeps the bubble alive until done is called.
+func (in *injector) runs() (done func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.running++
+	return func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.running--
+	}
 }
 
 // peek returns the attempt without the commit that a local activity pays for its key, which would hide mistakes.
@@ -185,13 +203,9 @@ func (in *injector) callCutOff(ctx, old context.Context, n *Node, fn reprise.Act
 // call calls the function of an activity, and measures it.
 func (in *injector) call(ctx context.Context, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
 	name, began := peek(ctx).Name, time.Now()
-	in.mu.Lock()
-	in.running++
-	in.mu.Unlock()
 	defer func() {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.running--
 		in.seen.longest[name] = max(in.seen.longest[name], time.Since(began))
 	}()
 	return fn(ctx, input)
