@@ -106,7 +106,9 @@ func TestBulkRewindReachesEachInstanceOnce(t *testing.T) {
 		rewind := client.Change{Action: history.Rewind}
 		w.changesAll(client.Filter{}, rewind, 1, 2, 0) // all fail again
 		w.breaks()
-		w.changesAll(client.Filter{Name: kioskChild.Name()}, rewind, 1, 0, 0)
+		children := client.Filter{Name: kioskChild.Name()}
+		w.changesAll(children, rewind, 0, 0, 1) // its parent may have replaced it
+		w.changesAll(children, client.Change{Action: history.Rewind, Guard: decide(history.RunAgain, kioskChild.Name()).Guard}, 1, 0, 0)
 		w.ends("ship", nil, history.Completed, "ship")
 		w.plans("order", nil, "kiosk.order rewound, kiosk.child result-kept")
 		w.changesAll(client.Filter{}, rewind, 1, 1, 0)
@@ -151,7 +153,7 @@ func TestDecisionsInBulk(t *testing.T) {
 	}
 }
 
-func TestLongPlanDoesNotStandForAChildThatStaysFailed(t *testing.T) {
+func TestLongPlanStandsForAChildThatStaysFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			if _, err := kioskChild.Call(o, "gift"); err == nil {
@@ -167,8 +169,9 @@ func TestLongPlanDoesNotStandForAChildThatStaysFailed(t *testing.T) {
 		}, "gift", "ship")
 		w.fails(kioskOrder, strings.TrimSpace(strings.Repeat("pack ", history.MaxPlannedSteps)))
 		rewind := client.Change{Action: history.Rewind}
-		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, rewind, 0); err != nil || n.Checked != 2 || n.WithParent != 0 {
+		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, rewind, 0); err != nil || n.Checked != 2 || n.WithParent != 1 {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
+		w.changesAll(client.Filter{}, rewind, 1, 1, 0)
 	})
 }

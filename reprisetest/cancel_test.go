@@ -107,9 +107,9 @@ func TestLosingChildrenCleanUp(t *testing.T) {
 			}
 			return nil
 		},
-		"select": func(o *reprise.Orchestration, f reprise.Future[int]) error {
-			reprise.Select(o, f, o.Timer(time.Minute))
-			return nil
+		"race": func(o *reprise.Orchestration, f reprise.Future[int]) error {
+			_, err := reprise.Race(o, f, o.Timer(time.Minute))
+			return err
 		},
 		"with timeout": func(o *reprise.Orchestration, f reprise.Future[int]) error {
 			if _, err := reprise.WithTimeout(o, time.Minute, f); !errors.Is(err, reprise.ErrTimeout) {
@@ -141,7 +141,7 @@ func TestLosingChildrenCleanUp(t *testing.T) {
 				reprise.Bind(r, held, func(o *reprise.Orchestration, n int) (_ int, err error) {
 					var saga reprise.Saga
 					defer saga.Compensate(o, &err)
-					saga.Add("it", func(o *reprise.Orchestration) error {
+					saga.OnFailure(o, "it", func(o *reprise.Orchestration) error {
 						_, err := double.Call(o, n)
 						//reprisevet:ignore tells the test that the step was undone
 						undone <- n

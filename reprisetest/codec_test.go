@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -68,7 +69,8 @@ func TestRewindWithTheCodecOfTheRegistry(t *testing.T) {
 		mu.Lock()
 		repaired = true
 		mu.Unlock()
-		if err := c.Rewind(t.Context(), "order", ""); err != nil {
+		again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: reserve.Name()}}}
+		if err := c.RewindWith(t.Context(), "order", client.RewindOptions{Guard: again}); err != nil {
 			t.Fatal(err)
 		}
 		paid, err := h.Result(t.Context())

@@ -220,7 +220,7 @@ func TestRewindAfterACodecError(t *testing.T) {
 				t.Fatalf("%s ends with %v", id, err)
 			}
 			repaired.Store(true)
-			if err := c.Rewind(ctx, id, ""); err != nil {
+			if err := c.RewindWith(ctx, id, decide(history.Ignore, pay.Name())); err != nil {
 				t.Fatal(err)
 			}
 			if got, err := client.Attach(c, order, id).Result(ctx); got != string(id)+". paid" {
@@ -328,7 +328,7 @@ func TestRewindGoesBackToACodecError(t *testing.T) {
 			t.Fatal("it has not failed")
 		}
 		repaired.Store(true)
-		if err := c.Rewind(ctx, "a", ""); err != nil {
+		if err := c.RewindWith(ctx, "a", decide(history.Ignore, pay.Name())); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := client.Attach(c, order, "a").Result(ctx); got != 30 || paid.Load() != 2 {
@@ -390,7 +390,7 @@ func TestRewindGoesOnAfterAnUnmarkedOutage(t *testing.T) {
 		}
 		repaired.Store(true)
 		down.Store(true)
-		if err := c.Rewind(ctx, "a", ""); err != nil {
+		if err := c.RewindWith(ctx, "a", decide(history.Ignore, pay.Name())); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second) // of simulated time, while the outage lasts
@@ -431,7 +431,7 @@ func TestHashOfALocalInputIsEncrypted(t *testing.T) {
 			}
 		}
 		repaired.Store(true)
-		if err := c.Rewind(ctx, "a", ""); err != nil {
+		if err := c.RewindWith(ctx, "a", decide(history.Ignore, pay.Name())); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := client.Attach(c, order, "a").Result(ctx); got != "ba" || paid.Load() != 2 {

@@ -116,7 +116,7 @@ func TestConversationIsStoredOnce(t *testing.T) {
 		repaired.Store(true)
 		must(h.Rewind(ctx, "the model is back"))
 		last := verify("chat")
-		_, err = c.Fork(ctx, "chat", last, "fork")
+		_, err = c.ForkWith(ctx, "chat", last, forkAs("fork"))
 		must(err)
 		verify("fork")
 		again, err := c.Restart(ctx, "fork", client.AsNew("again"))

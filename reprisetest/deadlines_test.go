@@ -55,18 +55,18 @@ func (s tender) hold(o *reprise.Orchestration, continues bool) ([]string, error)
 func TestDeadlineKeepsItsPlaceAmongMessages(t *testing.T) {
 	right := []string{"a", "b", "last call", "c"}
 	for name, c := range map[string]struct {
-		edition                       int
+		rules                         rules
 		review                        time.Duration
 		continues, suspended, rewound bool
 		want                          []string
 	}{
-		"quick":                {edition: 2, want: right},
-		"slow":                 {edition: 2, review: time.Hour, want: right},
-		"slow, continues":      {edition: 2, review: time.Hour, continues: true, want: right},
-		"suspended":            {edition: 2, suspended: true, want: right},
-		"suspended, continues": {edition: 2, suspended: true, continues: true, want: right},
-		"rewound":              {edition: 2, review: time.Hour, rewound: true, want: right},
-		"edition 1":            {edition: 1, review: time.Hour, want: []string{"a", "b", "c", "late"}},
+		"quick":                {rules: newRules, want: right},
+		"slow":                 {rules: newRules, review: time.Hour, want: right},
+		"slow, continues":      {rules: newRules, review: time.Hour, continues: true, want: right},
+		"suspended":            {rules: newRules, suspended: true, want: right},
+		"suspended, continues": {rules: newRules, suspended: true, continues: true, want: right},
+		"rewound":              {rules: newRules, review: time.Hour, rewound: true, want: right},
+		"old rules":            {rules: oldRules, review: time.Hour, want: []string{"a", "b", "c", "late"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
@@ -77,7 +77,7 @@ func TestDeadlineKeepsItsPlaceAmongMessages(t *testing.T) {
 					}
 				}
 				var failed atomic.Bool
-				r := reprise.NewRegistry(reprise.Edition(c.edition))
+				r := c.rules.registry()
 				reprise.Bind(r, holdTender, func(o *reprise.Orchestration, s tender) ([]string, error) { return s.hold(o, c.continues) })
 				reprise.Bind(r, reviewOffer, reprise.NoOutput(func(context.Context, string) error {
 					time.Sleep(c.review) // simulated; offers pile up meanwhile

@@ -109,20 +109,20 @@ func TestDefaultVersionAfterRewinds(t *testing.T) {
 		_, err := client.Run(ctx, c, notary, "", client.WithID("first"), client.InQueue(desk, "k"))
 		parent, errParent := client.Run(ctx, c, office, reprise.None{})
 		succeeds(t, err, errParent)
+		time.Sleep(1500 * time.Millisecond) // simulated; the child waits in the queue
+		_, err = client.Execute(ctx, c, errand, 0)
+		succeeds(t, err)
 		if _, err := parent.Result(ctx); err == nil {
 			t.Fatal("the parent has not failed")
 		}
-		_, err = client.Execute(ctx, c, errand, 0)
-		succeeds(t, err)
-		time.Sleep(time.Second)
 		if in, err := c.Status(ctx, "refused"); in.Status != history.Failed {
 			t.Fatalf("the third run is %v: %v", in.Status, err)
 		}
 		repaired.Store(true)
-		succeeds(t, parent.Rewind(ctx, ""))
+		succeeds(t, c.RewindWith(ctx, parent.ID(), decide(history.RunAgain, check.Name())))
 		time.Sleep(5 * time.Second)
-		if in, err := c.Status(ctx, "child"); in.Status != history.Pending {
-			t.Errorf("the child is %v while the place is taken: %v", in.Status, err)
+		if why, err := c.Why(ctx, "child"); err != nil || !strings.Contains(why.String(), "That place is taken by first") {
+			t.Errorf("the child does not wait for its place: %v, %v", why, err)
 		}
 		endNotary(t, c, "first", "end")
 		endNotary(t, c, "child", "end")
@@ -180,7 +180,7 @@ func TestDefaultVersionOfAnAdoptedChild(t *testing.T) {
 		}
 		endNotary(t, c, "first", "end")
 		repaired.Store(true)
-		succeeds(t, parent.Rewind(ctx, ""))
+		succeeds(t, c.RewindWith(ctx, parent.ID(), decide(history.RunAgain, check.Name())))
 		time.Sleep(5 * time.Second) // the rewind reaches the child
 		endNotary(t, c, "child", "end")
 	})

@@ -25,7 +25,7 @@ type subscription struct {
 }
 
 func subscribe(t *testing.T, start starter) *subscription {
-	s, r := &subscription{t: t}, reprise.NewRegistry(reprise.Edition(2))
+	s, r := &subscription{t: t}, reprise.NewRegistry()
 	charge, invoices := reprise.NewActivity[int, reprise.None]("card.charge"), reprise.NewEvent[int]("invoice")
 	billing := reprise.NewOrchestrator[int, reprise.None]("billing")
 	reprise.Bind(r, charge, reprise.NoOutput(func(ctx context.Context, invoice int) error {

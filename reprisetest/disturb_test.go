@@ -12,9 +12,10 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
-// trial is one run of a program that is right only in edition 2.
+// trial is one run of a program that is right under today's rules, and wrong under the old ones.
 type trial struct {
 	testing.TB
 	ledger
@@ -145,18 +146,18 @@ func TestOptionalFaults(t *testing.T) {
 		"lose":          {shipAndRefund, LoseAnswers(), `The answer of activity "ship"`, "shipped and refunded"},
 		"stall":         {grantRevokeGrant, StallRuns(time.Hour), "The run stalls for 1h0m0s", "[grant grant revoke]"},
 	} {
-		under := func(edition reprise.RegistryOption) func(testing.TB) {
-			return func(t testing.TB) { c.program(&trial{TB: t, r: reprise.NewRegistry(edition)}) }
+		under := func(opts ...reprise.RegistryOption) func(testing.TB) {
+			return func(t testing.TB) { c.program(&trial{TB: t, r: reprise.NewRegistry(opts...)}) }
 		}
 		t.Run(name+"/found", func(t *testing.T) {
-			report := explore(t, 1, under(reprise.Recommended()), c.option, Runs(1))
+			report := explore(t, 1, under(oldrules.Option()), c.option, Runs(1))
 			wantParts(t, report, "Faults needed (1 of 1)", c.fault, c.says, "To repeat it")
-			if again := explore(t, seedOf(t, report), under(reprise.Recommended()), c.option); again != report {
+			if again := explore(t, seedOf(t, report), under(oldrules.Option()), c.option); again != report {
 				t.Errorf("first:\n%s\nthen:\n%s", report, again)
 			}
 		})
-		t.Run(name+"/edition 2", func(t *testing.T) {
-			if report := explore(t, *firstSeed, under(reprise.Edition(2)), c.option, Runs(*seeds)); report != "" {
+		t.Run(name+"/absent", func(t *testing.T) {
+			if report := explore(t, *firstSeed, under(), c.option, Runs(*seeds)); report != "" {
 				t.Error(report)
 			}
 		})
@@ -215,7 +216,7 @@ func TestSeedRepeatsOptionalFaults(t *testing.T) {
 func TestFaultsReachTheFirstWait(t *testing.T) {
 	cleaned := false
 	report := explore(t, 1, func(t testing.TB) {
-		x := &trial{TB: t, r: reprise.NewRegistry(reprise.Edition(2))}
+		x := &trial{TB: t, r: reprise.NewRegistry()}
 		clean, began := x.step("clean", 0), time.Now()
 		x.end(x.start(func(o *reprise.Orchestration, _ none) error {
 			if o.Now().Sub(began) > time.Minute {

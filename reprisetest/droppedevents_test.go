@@ -23,15 +23,11 @@ var (
 	talkSend  = reprise.NewOrchestrator[string, reprise.None]("talk.send")
 	talkStart = reprise.NewOrchestrator[string, reprise.None]("talk.start")
 	talkPass  = reprise.NewOperation[string, reprise.None](talkLog, "pass")
-	// talkSendOld has edition 1 at most.
-	talkSendOld = reprise.NewOrchestrator[string, reprise.None]("talk.old")
 )
 
-func talksWithSenders(edition int) *reprise.Registry {
-	r := talks(edition)
-	send := reprise.NoOutput(func(o *reprise.Orchestration, id string) error { return talkSay.Send(o, history.InstanceID(id), id) })
-	reprise.Bind(r, talkSend, send)
-	reprise.Bind(r, talkSendOld.Edition(min(edition, 1)), send)
+func talksWithSenders(rules rules) *reprise.Registry {
+	r := talks(rules)
+	reprise.Bind(r, talkSend, reprise.NoOutput(func(o *reprise.Orchestration, id string) error { return talkSay.Send(o, history.InstanceID(id), id) }))
 	reprise.Bind(r, talkStart, reprise.NoOutput(func(o *reprise.Orchestration, id string) error {
 		return reprise.StartAndSend(o, talkCode, "-", talkSay, id, reprise.ChildID(history.InstanceID(id)))
 	}))
@@ -75,23 +71,23 @@ func wantDropped(t *testing.T, c *client.Client, forEnded, forNobody int) {
 }
 
 func TestEventsWithoutAnOpenRunAreKept(t *testing.T) {
-	for edition := range 3 {
+	for rules, want := range map[rules]struct{ forEnded, forNobody int }{newRules: {3, 3}, oldRules: {0, 1}} { // an entity has no old rules
 		bothWays(t, func(t *testing.T, start starter) {
-			n, ctx := start(t, talksWithSenders(edition)), t.Context()
-			c, kept := n.Client(), edition/2
+			n, ctx := start(t, talksWithSenders(rules)), t.Context()
+			c := n.Client()
 			endTalk(t, c, "-")
 			succeeds(t, client.Signal(ctx, c, talkLog.Key("e"), talkPass, "nobody"))
-			sendFrom(t, c, "t", talkSend, talkSend, talkSendOld, talkStart)
-			sendFrom(t, c, "nobody", talkSend, talkSend, talkSendOld) // no side of the last one has edition 2
+			sendFrom(t, c, "t", talkSend, talkSend, talkStart)
+			sendFrom(t, c, "nobody", talkSend, talkSend)
 			n.Crash()
 			time.Sleep(time.Minute) // simulated; they may be sent again
-			wantDropped(t, c, 4*kept, 3*kept)
+			wantDropped(t, c, want.forEnded, want.forNobody)
 			if signals := failedSignalsOf(t, c, ""); len(signals) > 0 {
 				t.Errorf("the failed signals are %+v", signals)
 			}
 			o, err := c.Overview(ctx)
-			if err != nil || len(o.Troubles) != kept || kept > 0 && (o.Troubles[0].Kind != history.TroubleEvent || o.Troubles[0].Count != 7) {
-				t.Errorf("edition %d: the troubles are %+v, %v", edition, o.Troubles, err)
+			if err != nil || len(o.Troubles) != 1 || o.Troubles[0].Kind != history.TroubleEvent || int(o.Troubles[0].Count) != want.forEnded+want.forNobody {
+				t.Errorf("%s: the troubles are %+v, %v", rules, o.Troubles, err)
 			}
 		})
 	}
@@ -99,7 +95,7 @@ func TestEventsWithoutAnOpenRunAreKept(t *testing.T) {
 
 func TestWhyAndDryRunMentionDroppedEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, ctx := reprisetest.Start(t, talksWithSenders(2), reprisetest.Keep()).Client(), t.Context()
+		c, ctx := reprisetest.Start(t, talksWithSenders(newRules), reprisetest.Keep()).Client(), t.Context()
 		mentions := func(want int) {
 			t.Helper()
 			why, err := c.Why(ctx, "t")
@@ -124,7 +120,7 @@ func TestWhyAndDryRunMentionDroppedEvents(t *testing.T) {
 
 func TestWhatDeletesDroppedEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, ctx := reprisetest.Start(t, talksWithSenders(2), reprisetest.Keep()), t.Context()
+		n, ctx := reprisetest.Start(t, talksWithSenders(newRules), reprisetest.Keep()), t.Context()
 		c := n.Client()
 		endTalk(t, c, "-!")
 		sendFrom(t, c, "t", talkSend)
@@ -163,10 +159,10 @@ func TestWhatDeletesDroppedEvents(t *testing.T) {
 }
 
 func TestEventWithAStartAfterAnEnd(t *testing.T) {
-	for _, edition := range []int{1, 2} {
+	for _, rules := range eachRules {
 		for _, end := range []history.Status{history.Canceled, history.Terminated, history.Failed} {
 			synctest.Test(t, func(t *testing.T) {
-				c, ctx := reprisetest.Start(t, talksWithSenders(edition)).Client(), t.Context()
+				c, ctx := reprisetest.Start(t, talksWithSenders(rules)).Client(), t.Context()
 				h, err := client.Run(ctx, c, talkCode, "!", client.WithID("t"))
 				succeeds(t, err)
 				time.Sleep(time.Second) // simulated; it waits for a message
@@ -182,12 +178,12 @@ func TestEventWithAStartAfterAnEnd(t *testing.T) {
 				succeeds(t, err)
 				sendFrom(t, c, "t", talkRelay, talkStart)
 				dropped := 0
-				if edition == 2 && end != history.Failed {
+				if rules == newRules && end != history.Failed {
 					dropped = 2
 				}
 				wantDropped(t, c, dropped, 0)
 				if in, err := c.Status(ctx, "t"); err != nil || in.Status != end || len(in.Untaken) != 2-dropped {
-					t.Errorf("edition %d, %v: it is %v with %v; %v", edition, end, in.Status, in.Untaken, err)
+					t.Errorf("%s, %v: it is %v with %v; %v", rules, end, in.Status, in.Untaken, err)
 				}
 			})
 		}

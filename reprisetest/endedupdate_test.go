@@ -34,15 +34,15 @@ type cashbox struct {
 	broken atomic.Value // the input with which cashboxOpen fails
 }
 
-func startCashbox(t *testing.T, start starter, edition int, code func(*reprise.Orchestration) (int, error)) *cashbox {
-	x := newCashbox(t, start, edition, code)
+func startCashbox(t *testing.T, start starter, rules rules, code func(*reprise.Orchestration) (int, error)) *cashbox {
+	x := newCashbox(t, start, rules, code)
 	_, err := client.Run(t.Context(), x.Client(), cashboxCode, reprise.None{}, client.WithID("t"))
 	succeeds(t, err)
 	return x
 }
 
-func newCashbox(t *testing.T, start starter, edition int, code func(*reprise.Orchestration) (int, error)) *cashbox {
-	x, r := &cashbox{t: t}, reprise.NewRegistry(reprise.Edition(edition))
+func newCashbox(t *testing.T, start starter, rules rules, code func(*reprise.Orchestration) (int, error)) *cashbox {
+	x, r := &cashbox{t: t}, rules.registry()
 	x.broken.Store("a")
 	reprise.Bind(r, cashboxOpen, func(_ context.Context, in string) (_ reprise.None, err error) {
 		if time.Sleep(2 * time.Second); x.broken.Load() == in { // simulated; a payment arrives while the step runs
@@ -148,7 +148,7 @@ func TestRewindLeavesAnUntakenUpdateOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-				x := startCashbox(t, start, 2, story.code)
+				x := startCashbox(t, start, newRules, story.code)
 				time.Sleep(story.sentAfter) // simulated; it brings the run to the point of the story
 				first := x.pay(id, 5)
 				x.rewind("")
@@ -171,7 +171,7 @@ func TestRewindLeavesAnUntakenUpdateOut(t *testing.T) {
 func TestUntakenUpdateLeavesTheWaitThatHasIt(t *testing.T) {
 	tip := reprise.NewUpdate[int, int]("tip")
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (sum int, _ error) {
+		x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (sum int, _ error) {
 			o.Go(func(o *reprise.Orchestration) {
 				both, err := reprise.All(o, tip.Receive(o), cashboxPay.Receive(o))
 				for i := 0; i < len(both) && err == nil; i++ {
@@ -201,7 +201,7 @@ func TestUntakenUpdateStaysOutThroughRewinds(t *testing.T) {
 	for _, second := range []string{"a", "b"} { // the second rewind removes the first one, or keeps it
 		t.Run(second, func(t *testing.T) {
 			withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-				x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+				x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 					err := errors.Join(openCashbox(o, "a"), o.Sleep(time.Second))
 					if err != nil {
 						return 0, err
@@ -222,7 +222,7 @@ func TestUntakenUpdateStaysOutThroughRewinds(t *testing.T) {
 
 func TestUpdateThatItsCheckRefusedLaterStaysOut(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+		x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 			var closed error
 			cashboxPay.Check(o, func(int) error { return closed })
 			closed = openCashbox(o, "a")
@@ -238,7 +238,7 @@ func TestUpdateThatItsCheckRefusedLaterStaysOut(t *testing.T) {
 
 func TestRewindGoesOnWithATakenUpdate(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+		x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 			u, err := cashboxPay.Receive(o).Await(o)
 			if err = errors.Join(err, openCashbox(o, "a")); err != nil {
 				return 0, err
@@ -261,7 +261,7 @@ func TestUpdateFromBeforeARewindIsNotRefused(t *testing.T) {
 		t.Run(fmt.Sprint("continues=", continues), func(t *testing.T) {
 			withAndWithoutID(t, func(t *testing.T, start starter, id string) {
 				var continued atomic.Bool
-				x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+				x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 					if continued.Load() {
 						return takePayments(o, "b")
 					}
@@ -285,9 +285,9 @@ func TestUpdateFromBeforeARewindIsNotRefused(t *testing.T) {
 	}
 }
 
-func TestRewindOfAnEarlierEditionDeliversAnUntakenUpdate(t *testing.T) {
+func TestRewindUnderOldRulesDeliversAnUntakenUpdate(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := startCashbox(t, start, 1, func(o *reprise.Orchestration) (int, error) { return takePayments(o, "a") })
+		x := startCashbox(t, start, oldRules, func(o *reprise.Orchestration) (int, error) { return takePayments(o, "a") })
 		wantUnclear(t, x.pay(id, 5))
 		x.rewind("")
 		x.holds(5)
@@ -338,7 +338,7 @@ func takeOneThenSleep(o *reprise.Orchestration) (int, error) {
 
 func TestTerminationRefusesTheUntakenUpdates(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := newCashbox(t, start, 2, takeOneThenSleep)
+		x := newCashbox(t, start, newRules, takeOneThenSleep)
 		errs := x.terminateWithPayments(func() {}, id, 1, 10, 100)
 		wantUnclear(t, errs[0])
 		wantKinds(t, errs[1], client.ErrNotTaken)
@@ -351,7 +351,7 @@ func TestTerminationRefusesTheUntakenUpdates(t *testing.T) {
 
 func TestTerminationRefusesAStoredUpdate(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := newCashbox(t, start, 2, takeOneThenSleep)
+		x := newCashbox(t, start, newRules, takeOneThenSleep)
 		errs := x.terminateWithPayments(func() { succeeds(t, x.Client().Suspend(t.Context(), "t", "")) }, id, 10)
 		wantKinds(t, errs[0], client.ErrNotTaken)
 		succeeds(t, x.pay(paymentID(id, 10), 10))
@@ -359,9 +359,9 @@ func TestTerminationRefusesAStoredUpdate(t *testing.T) {
 	})
 }
 
-func TestTerminationInAnEarlierEditionRefusesNoUpdate(t *testing.T) {
+func TestTerminationUnderOldRulesRefusesNoUpdate(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-		x := newCashbox(t, start, 1, takeOneThenSleep)
+		x := newCashbox(t, start, oldRules, takeOneThenSleep)
 		for _, err := range x.terminateWithPayments(func() {}, id, 1, 10) {
 			wantUnclear(t, err)
 		}
@@ -372,7 +372,7 @@ func TestTerminationInAnEarlierEditionRefusesNoUpdate(t *testing.T) {
 // The turn that the termination gives up has taken the update, and has acted on it.
 func TestTerminationInALocalActivityRefusesNoUpdate(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+		x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 			slept := o.Sleep(3 * time.Second)
 			_, taken := cashboxPay.Receive(o).Await(o)
 			_, err := cashboxOpen.Call(o, "b", reprise.Local())
@@ -402,10 +402,7 @@ func TestTerminationAfterALostTurnRefusesNoUpdate(t *testing.T) {
 			t.Run(name+"/"+where, func(t *testing.T) {
 				withAndWithoutID(t, func(t *testing.T, start starter, id string) {
 					var taken atomic.Bool
-					mayPark := func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
-						return start(t, r, append(opts, reprisetest.MayPark())...)
-					}
-					x := startCashbox(t, mayPark, 2, func(o *reprise.Orchestration) (int, error) {
+					x := startCashbox(t, mayPark(start), newRules, func(o *reprise.Orchestration) (int, error) {
 						slept := o.Sleep(wait)
 						_, err := cashboxPay.Receive(o).Await(o)
 						taken.Store(true)
@@ -435,7 +432,7 @@ func TestTerminationAfterALostTurnRefusesNoUpdate(t *testing.T) {
 func TestTerminationRefusesNoUnstoredUpdateOfATurn(t *testing.T) {
 	withAndWithoutID(t, func(t *testing.T, start starter, id string) {
 		taken := make(chan bool, 8)
-		x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) {
+		x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) {
 			_, err := cashboxPay.Receive(o).Await(o)
 			taken <- true //reprisevet:ignore tells the test that the turn has the update
 			_, acted := cashboxOpen.Call(o, "b", reprise.Local())
@@ -457,7 +454,7 @@ func TestNewLeaderRefusesOnlyLaterUpdates(t *testing.T) {
 	for _, end := range []string{"termination", "return"} {
 		t.Run(end, func(t *testing.T) {
 			withAndWithoutID(t, func(t *testing.T, start starter, id string) {
-				x := startCashbox(t, start, 2, func(o *reprise.Orchestration) (int, error) { return 0, o.Sleep(time.Hour) })
+				x := startCashbox(t, start, newRules, func(o *reprise.Orchestration) (int, error) { return 0, o.Sleep(time.Hour) })
 				before, after := make(chan error, 1), make(chan error, 1)
 				go func() { before <- x.pay(paymentID(id, 1), 1) }()
 				time.Sleep(2 * time.Second) // simulated; it arrives

@@ -43,7 +43,7 @@ func purses() *reprise.Registry {
 		return *n, nil
 	})
 	reprise.Bind(r, pursePass, func(e *reprise.EntityContext, _ *int, by int) (reprise.None, error) {
-		_, err := purseSend.StartDetached(e, by-1, reprise.TellEnd(purseEnded.Name()))
+		_, err := purseSend.StartDetached(e, by-1, reprise.TellEndTo(purseEnded))
 		return reprise.None{}, errors.Join(err, purseAdd.Signal(e, purse.Key("a"), by))
 	})
 	reprise.Bind(r, purseEnded, func(*reprise.EntityContext, *int, reprise.Outcome) (reprise.None, error) {

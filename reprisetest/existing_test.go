@@ -32,7 +32,7 @@ func TestOrderComesTwice(t *testing.T) {
 		if _, err := place(); !errors.Is(err, client.ErrExists) || !errors.As(err, &exists) || exists.Instance.Status != history.Completed {
 			t.Errorf("started again: %v", err)
 		}
-		for _, opts := range [][]client.StartOption{{client.UseExisting()}, {client.ReplaceExisting(history.Failed), client.UseExisting()}} {
+		for _, opts := range [][]client.StartOption{{client.StartOnce("o1")}, {client.ReplaceExisting(history.Failed), client.StartOnce("o1")}} {
 			same, err := place(opts...)
 			if err != nil {
 				t.Fatal(err)
@@ -77,7 +77,7 @@ func TestHandleOfALongRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		same, err := client.Run(t.Context(), c, rounds, 1, client.WithID("r"), client.UseExisting())
+		same, err := client.Run(t.Context(), c, rounds, 1, client.StartOnce("r"))
 		if err != nil {
 			t.Fatal(err)
 		}

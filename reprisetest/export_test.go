@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 )
 
@@ -24,3 +25,6 @@ func (n *Node) Process() *cluster.Node { return n.processOf(n.hosts[0]).node }
 
 // SaltedCodec encodes a value differently each time.
 var SaltedCodec = saltedCodec{}
+
+// Deploy gives other code to the processes that start from now on.
+func (n *Node) Deploy(r *reprise.Registry) { n.registry = n.faked(r).WrapActivities(n.withClient) }

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -125,9 +126,9 @@ type priceCase struct {
 
 func (c priceCase) options() []reprise.RegistryOption {
 	if c.codec == nil {
-		return []reprise.RegistryOption{reprise.Recommended()}
+		return nil
 	}
-	return []reprise.RegistryOption{reprise.Recommended(), reprise.WithCodec(c.codec)}
+	return []reprise.RegistryOption{reprise.WithCodec(c.codec)}
 }
 
 func (c priceCase) price(cents, release int) reducedPrice {
@@ -157,18 +158,6 @@ func TestUndoGetsTheInputWithWhichItsStepRan(t *testing.T) {
 	}
 }
 
-func TestOlderProgramCanRepairTheInputOfAnUndo(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		s := newPriceShop(func(o *reprise.Orchestration, release int) error {
-			return stepThenFail(o, func(saga *reprise.Saga) {
-				reprise.Step(o, saga, priceCharge, priceRefund, priceCase{}.price(100, release))
-			})
-		})
-		s.deploy(s.open(t, start), 1)
-		s.expect(t, "charge 10", "refund 11")
-	})
-}
-
 func TestRetryGetsTheInputOfTheFirstAttempt(t *testing.T) {
 	twice := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return 4 * time.Minute, c.Attempt < 2 })
 	for _, c := range []priceCase{
@@ -196,7 +185,7 @@ func TestLostLocalAttemptIsRepeatedWithItsInput(t *testing.T) {
 		s := newPriceShop(func(o *reprise.Orchestration, release int) error {
 			_, err := hang.Call(o, priceCase{}.price(100, release))
 			return err
-		}, reprise.Recommended())
+		})
 		reprise.Bind(s.Registry, hang, reprise.NoOutput(func(ctx context.Context, p reducedPrice) error {
 			reprise.Attempt(ctx)
 			err := s.note("charge", p)
@@ -245,7 +234,7 @@ func TestUndoWaitsForCodeThatHasAllOfItsStep(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				s := newPriceShop(func(o *reprise.Orchestration, release int) error {
 					return errors.Join(stepThenFail(o, func(saga *reprise.Saga) { c.step(o, saga, release) }), o.Sleep(8*time.Minute))
-				}, reprise.Recommended())
+				})
 				n := s.open(t, start, reprisetest.MayPark())
 				s.deploy(n, 1)
 				s.expect(t, "charge 10")
@@ -277,13 +266,13 @@ func TestUndoAfterARewindGetsTheInputOfTheKeptStep(t *testing.T) {
 						return declined
 					}
 					return stepThenFail(o, step)
-				}, reprise.Recommended())
+				})
 				reprise.Bind(s.Registry, reprise.NewActivity[reprise.None, reprise.None]("check"), reprise.NoOutput(func(context.Context, reprise.None) error {
 					return map[int32]error{0: errNoStock}[s.release.Load()]
 				}))
 				n := s.open(t, start)
 				s.release.Store(1)
-				if err := n.Client().RewindWith(t.Context(), "o", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}); err != nil {
+				if err := n.Client().RewindWith(t.Context(), "o", decide(history.RunAgain, "check")); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute) // simulated
@@ -294,15 +283,15 @@ func TestUndoAfterARewindGetsTheInputOfTheKeptStep(t *testing.T) {
 	}
 }
 
-// A release without Recommended has begun the step, so a replay gets only the size of a large input.
+// A run of an old release may have a step of which a replay gets only the size of a large input.
 func TestUndoWaitsIfAnOmittedInputHasAnotherSize(t *testing.T) {
-	load := func(bytes int, opts ...reprise.RegistryOption) *engine.Execution {
+	load := func(bytes int) *engine.Execution {
 		program, err := newPriceShop(func(o *reprise.Orchestration, _ int) (err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			_, err = reprise.Step(o, &saga, priceCharge, priceRefund, priceCase{bytes: bytes}.price(100, 0)).Await(o)
 			return errors.Join(err, errNoStock)
-		}, opts...).OrchestratorOf("order", "")
+		}, oldrules.Option()).OrchestratorOf("order", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -311,20 +300,22 @@ func TestUndoWaitsIfAnOmittedInputHasAnotherSize(t *testing.T) {
 		return x
 	}
 	arrive := func(b history.Body) []history.Event {
-		return []history.Event{{ID: history.NoID, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Body: b}}
+		return []history.Event{{ID: history.NoID, Time: time.Unix(1e9, 0), Body: history.OrchestratorStarted{}}, {ID: history.NoID, Body: b}}
 	}
 	past := arrive(&history.ExecutionStarted{Name: "order"})
 	first, err := load(4000).Run(past)
 	if err != nil {
 		t.Fatal(err)
 	}
-	past = append(past, first.Decided[0].WithoutPayload())
+	for _, e := range first.Decided {
+		past = append(past, e.WithoutPayload())
+	}
 	for bytes, waits := range map[int]bool{4000: false, 4001: true} {
-		x := load(bytes, reprise.Recommended())
+		x := load(bytes)
 		if err := x.Replay(past); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := x.Run(arrive(&history.TaskCompleted{})); errors.As(err, new(*history.NondeterminismError)) != waits {
+		if _, err := x.Run(arrive(&history.TaskCompleted{TaskID: past[len(past)-1].ID})); errors.As(err, new(*history.NondeterminismError)) != waits {
 			t.Errorf("%d bytes: %v", bytes, err)
 		}
 	}
@@ -347,7 +338,6 @@ func TestEncryptionDoesNotChangeTheInputOfALocalActivity(t *testing.T) {
 		}
 		x := engine.New(program, engine.Identity{})
 		t.Cleanup(func() { go x.Close() }) // Close ends its goroutine
-		x.SetFormatLevel(history.EffectsLevel)
 		x.SetLocalRunner(func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
 			if task.Uncommitted {
 				return nil, nil, engine.ErrCommitFirst

@@ -69,7 +69,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		want      string
 	}{
 		"running":               {code: pay("hangs"), want: unknown},
-		"edition 1":             {code: pay("hangs"), old: true},
+		"old rules":             {code: pay("hangs"), old: true},
 		"never began":           {code: pay("hangs", reprise.OnNodes("port=none"))},
 		"no effect":             {code: pay("hangs", reprise.NoEffect())},
 		"no effect, in inbox":   {code: pay("unknown", reprise.NoEffect()), suspended: true},
@@ -88,7 +88,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 		"local after unknown":   {code: pay("unknown", reprise.Local(), reprise.Retry(2, time.Hour)), want: unknown},
 		"local":                 {code: func(o *orch) error { return lateLocal(o) }, keyless: true, want: unknown},
 		"local without effect":  {code: func(o *orch) error { return lateLocal(o, reprise.NoEffect()) }},
-		"local in edition 1":    {code: func(o *orch) error { return lateLocal(o) }, old: true},
+		"local under old rules": {code: func(o *orch) error { return lateLocal(o) }, old: true},
 		"in a section":          {code: section(time.Hour), keyless: true, want: sectionCutShort},
 		"after a section":       {code: section(time.Second)},
 		"beside a saga":         {code: steps(1), want: notUndone + "; " + unknown},
@@ -102,11 +102,11 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
-				edition := 2
+				rules := newRules
 				if c.old {
-					edition = 1
+					rules = oldRules
 				}
-				r, _ := marina(edition, func(o *orch, _ int) error { return errors.Join(c.code(o), o.WaitUntilCanceled()) })
+				r, _ := marina(rules, func(o *orch, _ int) error { return errors.Join(c.code(o), o.WaitUntilCanceled()) })
 				reprise.Bind(r, payFare, reprise.NoOutput(payingFare))
 				cl, ctx := start(t, r).Client(), t.Context()
 				if _, err := client.Run(ctx, cl, boatTrip, 0, client.WithID("trip")); err != nil {
@@ -136,7 +136,7 @@ func TestTerminationListsOpenActivities(t *testing.T) {
 
 func TestPanicInASectionIsListed(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		r, _ := marina(2, func(o *reprise.Orchestration, _ int) error {
+		r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) error {
 			return reprise.Critical(o, reprise.Lock(fareTill), func(*reprise.Section) error {
 				if _, err := payFare.Call(o, "paid"); err != nil {
 					return err

@@ -13,8 +13,8 @@ import (
 )
 
 // paidOrder starts an order that pays, and ships later. It returns the last event before that.
-func paidOrder(t *testing.T, start starter, pay kioskCode, options ...reprise.RegistryOption) (w *kiosk, event int) {
-	w = newKioskIn(reprise.NewRegistry(options...), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
+func paidOrder(t *testing.T, start starter, rules rules, pay kioskCode) (w *kiosk, event int) {
+	w = newKioskIn(rules.registry(), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
 		if err := errors.Join(pay(o, s), o.Sleep(5*time.Minute)); err != nil {
 			return err
 		}
@@ -47,8 +47,8 @@ func TestForkSharesAPaymentOnlyIfAllowed(t *testing.T) {
 		"activity": paysInStep(kioskDo),
 		"local":    paysInStep(kioskDo.With(reprise.Local())),
 		"child":    paysInStep(kioskChild),
-		"Saga.Add": func(o *reprise.Orchestration, s *reprise.Saga) error {
-			s.Add("pay", func(o *reprise.Orchestration) error {
+		"OnFailure": func(o *reprise.Orchestration, s *reprise.Saga) error {
+			s.OnFailure(o, "pay", func(o *reprise.Orchestration) error {
 				_, err := kioskUndo.Call(o, "pay")
 				return err
 			})
@@ -57,12 +57,16 @@ func TestForkSharesAPaymentOnlyIfAllowed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				w, paid := paidOrder(t, start, pay, reprise.Recommended())
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
+				w, paid := paidOrder(t, start, rules, pay)
 				for _, choice := range []history.Undone{"", history.KeepUndone, history.RedoUndone} {
 					w.refused(w.forkAt(paid, choice), "could undo a step")
 				}
-				w.refused(w.forkAt(3, ""), "could undo a step") // before the result: a service may know only the order
+				endOfFirstTurn := 3
+				if rules == newRules {
+					endOfFirstTurn++ // for their record
+				}
+				w.refused(w.forkAt(endOfFirstTurn, ""), "could undo a step") // before the result: a service may know only the order
 				w.ends("order", w.Client().Terminate(t.Context(), "order", nil), history.Terminated, "pay")
 				w.refused(w.forkAt(paid, ""), "could undo a step") // it may be rewound, or forked twice
 				w.breaks("ship")
@@ -74,7 +78,7 @@ func TestForkSharesAPaymentOnlyIfAllowed(t *testing.T) {
 
 func TestForkWithRepeatsStillNeedsAChoiceForUndoneSteps(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		w, paid := paidOrder(t, start, paysInStep(kioskDo), reprise.Recommended())
+		w, paid := paidOrder(t, start, newRules, paysInStep(kioskDo))
 		w.breaks("ship")
 		w.ends("order", nil, history.Failed, "pay -pay")
 		w.breaks()
@@ -85,25 +89,8 @@ func TestForkWithRepeatsStillNeedsAChoiceForUndoneSteps(t *testing.T) {
 
 // An execution that has only waited may follow one that has paid.
 func TestForkIsGuardedBeforeAnyStep(t *testing.T) {
-	paidBefore := func(*reprise.Orchestration, *reprise.Saga) error { return nil }
-	t.Run("recommended", func(t *testing.T) {
-		bothWays(t, func(t *testing.T, start starter) {
-			w, waits := paidOrder(t, start, paidBefore, reprise.Recommended())
-			w.refused(w.forkAt(waits, ""), "could undo a step")
-		})
-	})
-	t.Run("plain", func(t *testing.T) {
-		bothWays(t, func(t *testing.T, start starter) {
-			w, waits := paidOrder(t, start, paidBefore)
-			w.ends("fork", w.forkAt(waits, ""), history.Completed, "ship ship")
-		})
-	})
-}
-
-func TestForkSharesStepsWithoutRecommended(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		w, paid := paidOrder(t, start, paysInStep(kioskDo))
-		w.ends("order", w.Client().Terminate(t.Context(), "order", nil), history.Terminated, "pay")
-		w.ends("fork", w.forkAt(paid, ""), history.Completed, "ship")
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
+		w, waits := paidOrder(t, start, rules, func(*reprise.Orchestration, *reprise.Saga) error { return nil })
+		w.refused(w.forkAt(waits, ""), "could undo a step")
 	})
 }

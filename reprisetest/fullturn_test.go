@@ -112,13 +112,13 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 				}
 				n.Crash()
 				broken.Store(false)
-				must(h.Rewind(ctx, "the model is back"))
+				must(n.Client().RewindWith(ctx, "review", decide(history.RunAgain, activity.Name()))) // later turns may have begun other calls
 				pause := verify("review")
 				if hub, err := n.Client().TaskHub(ctx); err != nil || c.kind != "children" && hub.Bytes > 1.1e6 {
 					t.Errorf("%d bytes are stored: %v", hub.Bytes, err)
 				}
 				if c.kind != "entities" { // a fork cannot wait for an entity
-					_, err = n.Client().Fork(ctx, "review", pause+1, "fork")
+					_, err = n.Client().ForkWith(ctx, "review", pause+1, forkAs("fork"))
 					must(err)
 					verify("fork")
 				}

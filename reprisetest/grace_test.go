@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 // graceBank is a saga of one step, with a list of what has happened outside. The input of the charge says what each attempt does.
@@ -61,8 +62,8 @@ func (b *graceBank) charge(in string) (int, error) {
 	return 1, nil
 }
 
-func (b *graceBank) registry(order func(*reprise.Orchestration, string) (int, error)) *reprise.Registry {
-	r := reprise.NewRegistry()
+func (b *graceBank) registry(rules rules, order func(*reprise.Orchestration, string) (int, error), opts ...reprise.RegistryOption) *reprise.Registry {
+	r := rules.registry(opts...)
 	reprise.Bind(r, graceCharge, func(_ context.Context, in string) (int, error) { return b.charge(in) })
 	reprise.Bind(r, graceTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) { return b.charge(in) })
 	reprise.Bind(r, graceRefund, func(context.Context, string) (int, error) { b.note("refund"); return 0, nil })
@@ -77,6 +78,9 @@ func (b *graceBank) registry(order func(*reprise.Orchestration, string) (int, er
 	reprise.Bind(r, graceOrder, order)
 	return r
 }
+
+// localGrace shortens the wait of a call for a local activity that ignores its timeout. It outlasts a slow charge.
+var localGrace = reprise.WithGrace(6 * time.Second)
 
 func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 	const second = time.Second
@@ -128,9 +132,9 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 		"declined twice": {step: graceCharge.With(again), in: "declined declined", want: "begin begin"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
 				var b graceBank
-				n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+				n := start(t, b.registry(rules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 					saga := reprise.Saga{Grace: c.grace}
 					defer saga.Compensate(o, &err)
 					if c.before != nil {
@@ -144,7 +148,7 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 						_, err := f.Await(o)
 						return errors.Join(err, errors.New("sold out"))
 					})
-				}))
+				}, localGrace))
 				began := time.Now()
 				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in)
 				if took := time.Since(began); took >= reprise.DefaultGrace {
@@ -162,13 +166,13 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 	}
 }
 
-func TestAwaitEnd(t *testing.T) {
+func TestAwaitEndUnderOldRules(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		var b graceBank
-		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (refunds int, err error) {
+		n := start(t, b.registry(oldRules, func(o *reprise.Orchestration, in string) (refunds int, err error) {
 			runs, waits := graceCharge.Start(o, in), graceCharge.Start(o, in, reprise.OnNodes("no=node"))
 			_, _ = reprise.All(o, runs, waits)
-			reprise.AwaitEnd(o, time.Hour, runs, waits)
+			oldruns.AwaitEnd(o, time.Hour, runs, waits)
 			for _, f := range []reprise.Future[int]{runs, waits} {
 				if _, err := f.Await(o); !errors.Is(err, reprise.ErrCanceled) {
 					return 0, err
@@ -199,10 +203,10 @@ func TestAwaitEnd(t *testing.T) {
 }
 
 func TestRewindKnowsThatAStepNeverBegan(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
 		var b graceBank
 		limited := reprise.Uses(reprise.NewLimiter("slow", reprise.AtMost(1, 10*time.Second)))
-		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+		n := start(t, b.registry(rules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			_, _ = graceCharge.Call(o, in, limited)
@@ -217,7 +221,7 @@ func TestRewindKnowsThatAStepNeverBegan(t *testing.T) {
 		if _, err := h.Result(t.Context()); err == nil {
 			t.Fatal("it has completed")
 		}
-		if err := h.Rewind(t.Context(), ""); err != nil {
+		if err := n.Client().RewindWith(t.Context(), h.ID(), client.RewindOptions{Undone: history.Undone("").AllowRepeats()}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := h.Result(t.Context()); strings.Join(b.read(), " ") != "begin begin" {

@@ -13,8 +13,7 @@ import (
 
 func TestInterceptorSeesNameAndVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		//lint:ignore SA1019 released programs use the old name
-		ship := reprise.NewOrchestration[string, string]("ship").Version("2.0")
+		ship := reprise.NewOrchestrator[string, string]("ship").Version("2.0")
 		r := reprise.NewRegistry(reprise.WithOrchestratorInterceptor(func(reprise.OrchestratorFunc) reprise.OrchestratorFunc {
 			return func(c *reprise.OrchestrationCall, _ history.Payload) (history.Payload, error) {
 				return json.Marshal(c.Name() + " " + c.Version())

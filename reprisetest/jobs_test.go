@@ -17,7 +17,7 @@ func TestCancelJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 40
 		send := reprise.NewOrchestrator[int, int]("send")
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, send, func(_ *reprise.Orchestration, in int) (int, error) { return in, nil })
 		n := reprisetest.Start(t, r)
 		c, ctx := n.Client(), t.Context()

@@ -319,7 +319,7 @@ func TestTerminationRightAfterARewind(t *testing.T) {
 		}
 		_, err = client.Run(ctx, c, basket, 0, queued)
 		failed, read := c.Status(ctx, "b")
-		_, forked := c.Fork(ctx, "b", int(failed.HistoryEvents), "fork")
+		_, forked := c.ForkWith(ctx, "b", int(failed.HistoryEvents), forkAs("fork"))
 		b.must(errors.Join(err, read, forked, c.Rewind(ctx, "b", "")))
 		b.Crash()
 		for _, id := range []history.InstanceID{"b", "fork"} {
@@ -339,7 +339,7 @@ func TestTerminationRightAfterARewind(t *testing.T) {
 func TestTerminationCountsNoUpdates(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
-			basketRepeat.Receive(o) // the second one waits
+			basketRepeat.Receive(o) // no code awaits it, so both updates wait
 			return takenOut.Await(o)
 		})
 		for range history.MaxUntaken {
@@ -353,7 +353,7 @@ func TestTerminationCountsNoUpdates(t *testing.T) {
 		b.Crash()
 		before := b.untaken()
 		b.must(b.Client().Terminate(t.Context(), "b", nil))
-		if n := b.untaken(); before != n+1 || n != history.MaxUntaken {
+		if n := b.untaken(); before != n+2 || n != history.MaxUntaken {
 			t.Errorf("%d are untaken before the end, and %d after it", before, n)
 		}
 	})
@@ -372,7 +372,7 @@ func TestTerminationRightAfterAFork(t *testing.T) {
 		b.ends("", 1)
 		in, err := c.Status(ctx, "b")
 		b.must(err)
-		_, err = c.Fork(ctx, "b", int(in.HistoryEvents), "fork")
+		_, err = c.ForkWith(ctx, "b", int(in.HistoryEvents), forkAs("fork"))
 		b.must(errors.Join(err, c.Terminate(ctx, "fork", nil)))
 		if in, err := c.Status(ctx, "fork"); len(in.Untaken) != 1 {
 			t.Errorf("it lists %v, %v", in.Untaken, err)
@@ -401,7 +401,7 @@ func TestRewindBringsEventsBack(t *testing.T) {
 			t.Fatal("it has not failed")
 		}
 		repaired.Store(true)
-		b.must(b.Client().Rewind(t.Context(), "b", ""))
+		b.must(b.Client().RewindWith(t.Context(), "b", decide(history.Ignore, closeUp.Name())))
 		b.ends("abxy", 0)
 	})
 }

@@ -55,7 +55,7 @@ func TestOldWorkKeepsTheNewRates(t *testing.T) {
 			want(100, "old", err)
 			_, err = client.Run(ctx, c, limitedCalls, 1, client.WithID("new"))
 			want(1, "new", err)
-			_, err = c.Fork(ctx, "old", 3, "fork")
+			_, err = c.ForkWith(ctx, "old", 4, forkAs("fork"))
 			want(1, "fork", err)
 			err = c.Rewind(ctx, "old", "")
 			s.Crash()

@@ -91,7 +91,7 @@ func TestLocalKeyStandsForOneCall(t *testing.T) {
 				n := start(t, r)
 				var crash sync.WaitGroup
 				crash.Go(func() { <-s.hangs; crashed.Store(true); n.Crash() })
-				saw, err := client.Execute(t.Context(), n.Client(), flow, reprise.None{}, client.WithID("x"), client.UseExisting())
+				saw, err := client.Execute(t.Context(), n.Client(), flow, reprise.None{}, client.StartOnce("x"))
 				crash.Wait()
 				if err != nil || !slices.Equal(saw, s.paid) {
 					t.Errorf("the code has paid %q (%v), the service %q", saw, err, s.paid)
@@ -250,7 +250,7 @@ func TestSuspensionKeepsTheOutcomeOfALocalStep(t *testing.T) {
 	decline := reprise.NewActivity[string, int]("decline", reprise.Local())
 	bothWays(t, func(t *testing.T, start starter) {
 		var b graceBank
-		r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+		r := b.registry(newRules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			for range 10 {

@@ -39,13 +39,15 @@ func TestDoneAfterALocalActivity(t *testing.T) {
 func TestLooksInHandlersAndConditions(t *testing.T) {
 	peek := reprise.NewUpdate[reprise.None, string]("peek")
 	bothWays(t, func(t *testing.T, start starter) {
-		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (all string, _ error) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
 			peek.Handle(o, func(reprise.None) (string, error) { return drain(o, putIn), nil })
 			_ = o.WaitUntil(takenOut.Receive(o).Done)
-			defer func() {
-				all = fmt.Sprint(strings.Contains(fmt.Sprint(recover()), "TryReceive"), drain(o, putIn))
+			refused := func() (refused bool) {
+				defer func() { refused = strings.Contains(fmt.Sprint(recover()), "TryReceive") }()
+				_ = o.WaitUntil(func() bool { return drain(o, putIn) != "" })
+				return false
 			}()
-			return "", o.WaitUntil(func() bool { return drain(o, putIn) != "" })
+			return fmt.Sprint(refused, drain(o, putIn)), nil
 		})
 		b.must(b.put("a"))
 		if got, err := client.Update(t.Context(), b.Client(), "b", peek, reprise.None{}); got != "a" {
@@ -127,9 +129,9 @@ func TestRewindsAndForksKnowOfTheLastLook(t *testing.T) {
 		}
 		_, _ = b.handle.Result(t.Context())
 		repaired.Store(true)
-		for _, event := range []int{3, 5, 7} { // the turns after the first one
+		for _, event := range []int{4, 6, 8} { // the turns after the first one
 			id := history.InstanceID(fmt.Sprint("fork-", event))
-			_, err := b.Client().Fork(t.Context(), "b", event, id)
+			_, err := b.Client().ForkWith(t.Context(), "b", event, forkAs(id))
 			b.must(err)
 			check(id)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/reprisetest"
 )
@@ -143,7 +144,7 @@ func TestMessageIDAfterRewind(t *testing.T) {
 				send("")
 				repaired.Store(true)
 				send("")
-				wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+				wantKinds(t, c.RewindWith(ctx, "b", decide(history.Ignore, basketRepeat.Name())), nil) // it gets another reply
 				send("done")
 				if fails == "without a reply" {
 					forgetAnswers(t, c)
@@ -225,15 +226,21 @@ func TestRefusedChildLeavesNoReplies(t *testing.T) {
 // The update has had its effect before a rewind gives it to code without a handler.
 func TestRewoundUpdateGoesToNoOtherRun(t *testing.T) {
 	for _, then := range []string{"ends", "continues as new", "gets a repetition"} {
-		t.Run(then, func(t *testing.T) { rewindPastAnUpdate(t, then) })
+		for _, rules := range eachRules {
+			t.Run(then+"/"+string(rules), func(t *testing.T) { rewindPastAnUpdate(t, rules, then) })
+		}
 	}
 }
 
-func rewindPastAnUpdate(t *testing.T, then string) {
+func rewindPastAnUpdate(t *testing.T, rules rules, then string) {
+	want := client.ErrNoHandler
+	if rules == newRules && then != "continues as new" { // an update that had a reply waits until the code takes it
+		want = client.ErrEnded
+	}
 	synctest.Test(t, func(t *testing.T) {
 		var rolledBack atomic.Bool
 		var charges atomic.Int32
-		r, step := reprise.NewRegistry(), reprise.NewActivity[int32, string]("step")
+		r, step := rules.registry(), reprise.NewActivity[int32, string]("step")
 		reprise.Bind(r, step, func(_ context.Context, n int32) (string, error) {
 			if charges.Add(n) == 0 {
 				return "", errors.New("broken")
@@ -274,13 +281,13 @@ func rewindPastAnUpdate(t *testing.T, then string) {
 			t.Fatal("the update has not failed")
 		}
 		rolledBack.Store(true)
-		wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+		wantKinds(t, c.RewindWith(ctx, "b", decide(history.Ignore, step.Name(), basketRepeat.Name())), nil)
 		for i := 0; i < 2 && then == "gets a repetition"; i++ {
 			time.Sleep(time.Millisecond) // simulated; a repetition needs a later time
 			_, err := client.Update(ctx, c.WithMessageID("m"), "b", basketRepeat, 1)
-			wantKinds(t, err, client.ErrNoHandler)
+			wantKinds(t, err, want)
 		}
-		if err := send(); !errors.Is(err, client.ErrNoHandler) || charges.Load() != 1 {
+		if err := send(); !errors.Is(err, want) || charges.Load() != 1 {
 			t.Errorf("got %v and %d charges", err, charges.Load())
 		}
 	})

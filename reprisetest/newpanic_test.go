@@ -64,7 +64,7 @@ func TestANewPanicParksWhileASagaCancels(t *testing.T) {
 						return errSoldOut
 					})
 				}
-				r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+				r := reprise.NewRegistry(reprise.WithLogger(slog.New(slog.DiscardHandler)))
 				reprise.Bind(r, wrap, func(context.Context, reprise.None) (reprise.None, error) {
 					time.Sleep(10 * time.Second) // of simulated time, so that the saga waits
 					return reprise.None{}, nil
@@ -159,7 +159,7 @@ func TestANewPanicParksAfterACleanup(t *testing.T) {
 						panic("a bug")
 					}
 				}
-				r := reprise.NewRegistry(reprise.Edition(2), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+				r := reprise.NewRegistry(reprise.WithLogger(slog.New(slog.DiscardHandler)))
 				reprise.Bind(r, wrap, func(context.Context, reprise.None) (reprise.None, error) { return reprise.None{}, nil })
 				reprise.Bind(r, audit, func(context.Context, reprise.None) (reprise.None, error) {
 					time.Sleep(10 * time.Second) // of simulated time, so that the release comes meanwhile

@@ -36,9 +36,9 @@ var (
 
 // talks binds a run that takes one message, logs it behind its input, and saves for two seconds. With "-" in its
 // input it takes none, with ">" it then continues as such a run, and with "!" its first save fails.
-func talks(edition int) *reprise.Registry {
+func talks(rules rules) *reprise.Registry {
 	var failed atomic.Bool
-	r := reprise.NewRegistry(reprise.Edition(edition))
+	r := rules.registry()
 	reprise.Bind(r, talkNote, func(_ *reprise.EntityContext, all *[]string, s string) (reprise.None, error) {
 		*all = append(*all, s)
 		return reprise.None{}, nil
@@ -76,7 +76,9 @@ func takeOne(o *reprise.Orchestration, reply string) (string, error) {
 	said, asked := talkSay.Receive(o), talkAsk.Receive(o)
 	defer said.Cancel(o)
 	defer asked.Cancel(o)
-	if reprise.Select(o, said, asked) == 0 {
+	if first, err := reprise.Race(o, said, asked); err != nil {
+		return "", err
+	} else if first == 0 {
 		return said.Await(o)
 	}
 	u, err := asked.Await(o)
@@ -124,9 +126,9 @@ func wantTalks(t *testing.T, c *client.Client, want string, own, replaced int64)
 }
 
 func TestUnseenUpdateMovesOn(t *testing.T) {
-	for _, edition := range []int{0, 2} {
+	for _, rules := range eachRules {
 		bothWays(t, func(t *testing.T, start starter) {
-			c, ctx := start(t, talks(edition)).Client(), t.Context()
+			c, ctx := start(t, talks(rules)).Client(), t.Context()
 			say(t, c, "1>", "a")
 			ask := func(c *client.Client, input, want string) client.Handle[string] {
 				h, got, err := client.RunAndUpdate(ctx, c, talkCode, input, talkAsk, "u", reopening...)
@@ -156,7 +158,7 @@ func TestUnseenUpdateMovesOn(t *testing.T) {
 
 func TestUpdateMovesOnAfterTheScopeOfItsHandler(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, talkCode, func(o *reprise.Orchestration, in string) (string, error) {
 			err := o.Scope(func(o *reprise.Orchestration) error {
 				talkAsk.Handle(o, func(string) (string, error) { return in, nil })
@@ -301,14 +303,14 @@ func TestUnseenEventMovesOn(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) { story(t, start(t, talks(2), reprisetest.Keep()).Client()) })
+			bothWays(t, func(t *testing.T, start starter) { story(t, start(t, talks(newRules), reprisetest.Keep()).Client()) })
 		})
 	}
 }
 
-func TestUnseenEventStaysBeforeEdition2(t *testing.T) {
+func TestUnseenEventStaysUnderOldRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := reprisetest.Start(t, talks(1)).Client()
+		c := reprisetest.Start(t, talks(oldRules)).Client()
 		say(t, c, "1", "a", client.WithStartAt(time.Now().Add(time.Second)))
 		say(t, c, "2", "b")
 		wantTalks(t, c, "1:a", 1, 0)
@@ -328,7 +330,7 @@ func TestMessagesMoveOnThroughKills(t *testing.T) {
 }
 
 func talkAtRandom(t *testing.T, seed uint64) {
-	n := reprisetest.Start(t, talks(2), reprisetest.Nodes(3))
+	n := reprisetest.Start(t, talks(newRules), reprisetest.Nodes(3))
 	var sent [3][]string
 	var senders sync.WaitGroup
 	for from := range sent {
@@ -386,4 +388,47 @@ func sendAtRandom(ctx context.Context, c *client.Client, random *rand.Rand, text
 		}
 	}
 	return err
+}
+
+// The messages pile up in the history while the code sleeps, or in the inbox while the run is suspended.
+func TestMessagesKeepTheirOrderAcrossContinueAsNew(t *testing.T) {
+	relay := reprise.NewOrchestrator[bool, string]("relay")
+	messages := strings.Fields("a? b c? d? e f g? end")
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, relay, func(o *reprise.Orchestration, listens bool) (_ string, err error) {
+			if question.Check(o, func(string) error { return nil }); !listens {
+				if err := o.Sleep(time.Minute); err != nil {
+					return "", err
+				}
+				return "", relay.ContinueAsNew(o, true)
+			}
+			var heard []string
+			question.Handle(o, func(text string) (reprise.None, error) { heard = append(heard, text); return reprise.None{}, nil })
+			for text := ""; text != "end" && err == nil; heard = append(heard, text) {
+				text, err = statement.Await(o)
+			}
+			return strings.Join(heard, " "), err
+		})
+		c, ctx := start(t, r).Client(), t.Context()
+		for stallsAt := range len(messages) + 1 {
+			id, err := c.Start(ctx, relay.Name(), nil)
+			succeeds(t, err)
+			for i, text := range messages {
+				if time.Sleep(time.Second); i == stallsAt {
+					succeeds(t, c.Suspend(ctx, id, ""))
+					time.Sleep(time.Minute)
+				}
+				if strings.HasSuffix(text, "?") {
+					go client.Update(ctx, c, id, question, text) // the output shows that it was taken
+				} else {
+					succeeds(t, client.Raise(ctx, c, id, statement, text))
+				}
+			}
+			succeeds(t, c.Resume(ctx, id, ""))
+			if got, err := client.Attach(c, relay, id).Result(ctx); got != strings.Join(messages, " ") || err != nil {
+				t.Errorf("with a stall before message %d, it has heard %q: %v", stallsAt, got, err)
+			}
+		}
+	})
 }

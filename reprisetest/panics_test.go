@@ -37,7 +37,7 @@ func brokenShop(code brokenCode) *reprise.Registry {
 		}
 		return 1, nil
 	}
-	r := reprise.NewRegistry(reprise.Edition(2))
+	r := reprise.NewRegistry()
 	reprise.Bind(r, brokenRun, code)
 	reprise.Bind(r, brokenStep, func(context.Context, int) (int, error) { return try() })
 	reprise.Bind(r, deposit, func(*reprise.EntityContext, *account, int) (int, error) { return try() })

@@ -26,7 +26,7 @@ func startLab(t *testing.T) (c *client.Client, orders chan labOrder, result func
 	examine := reprise.NewOrchestrator[reprise.None, string]("examine")
 	analyze := reprise.NewActivity[reprise.None, string]("analyze", reprise.Retry(3, time.Second), reprise.HeartbeatTimeout(time.Hour))
 	orders = make(chan labOrder, 3)
-	r := reprise.NewRegistry(reprise.Edition(2))
+	r := reprise.NewRegistry()
 	reprise.Bind(r, examine, func(o *reprise.Orchestration, in reprise.None) (string, error) { return analyze.Call(o, in) })
 	reprise.Bind(r, analyze, func(ctx context.Context, _ reprise.None) (string, error) {
 		progress, err := reprise.Progress[int](ctx)

@@ -35,14 +35,14 @@ func (w *kiosk) plans(id history.InstanceID, g *history.Guard, want string, obje
 
 func TestRefusalHasThePlanOfTheTree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
 			_, pay := reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
 			_, ship := kioskChild.Call(o, "ship", reprise.ChildID("ship"))
 			return errors.Join(pay, ship)
 		}, "ship")
 		w.fails(kioskOuter, "pay -pay")
 		w.plans("order", nil, "kiosk.order rewound, kiosk.do undone, kiosk.child rewound, kiosk.undo undo-forgotten, kiosk.do same-key", history.ObjectionUndone)
-		w.plans("ship", nil, "kiosk.do same-key", history.ObjectionKeepOnly)
+		w.plans("ship", nil, "kiosk.do same-key, kiosk.child overtaken", history.ObjectionKeepOnly, history.ObjectionParent)
 		if _, err := w.Client().Purge(t.Context(), "ship"); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestPreviewOfAForkAgreesWithTheFork(t *testing.T) {
 		w.fails(kioskOrder, "check pay mail -pay")
 		c, ctx, forks, planned := w.Client(), t.Context(), int64(0), 0
 		for event := 1; event < 16; event++ {
-			for _, o := range []client.ForkOptions{{}, {Undone: history.RedoUndone}, {Undone: history.KeepUndone}, {ID: "order"}} {
+			for _, o := range []client.ForkOptions{{}, forkAs(""), {Undone: history.RedoUndone.AllowRepeats()}, {Undone: history.KeepUndone.AllowRepeats()}, forkAs("order")} {
 				p, err := c.PreviewFork(ctx, "order", event, o)
 				_, refusal := c.ForkWith(ctx, "order", event, o)
 				if err != nil || (p.Refusal == "") != (refusal == nil) {

@@ -46,7 +46,7 @@ func TestDisplacedChildIsNotRetried(t *testing.T) {
 		q.want("old=Failed parent=Failed new=working")
 		_, err := q.c.Purge(q.Context(), "old")
 		q.must(err)
-		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.must(q.c.RewindWith(q.Context(), "parent", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
 		q.want("old=Canceled parent=Failed new=working")
 	}, bindInsistent)
 }
@@ -76,7 +76,7 @@ func TestRetryKeepsItsAge(t *testing.T) {
 func TestRewindAndForkKeepTheirAge(t *testing.T) {
 	withQueues(t, func(q queueTest) {
 		wantRefusals := func() {
-			_, err := q.c.Fork(q.Context(), "old", 2, "fork")
+			_, err := q.c.ForkWith(q.Context(), "old", 3, forkAs("fork"))
 			for _, err := range []error{err, q.c.Rewind(q.Context(), "old", "")} {
 				if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart it") {
 					q.Errorf("got %v, want a refusal that names the restart", err)
@@ -94,7 +94,7 @@ func TestRewindAndForkKeepTheirAge(t *testing.T) {
 		q.start(newestOnly, "new")
 		q.want("new=working")
 		wantRefusals()
-		_, err := q.c.Fork(q.Context(), "new", 2, "twin")
+		_, err := q.c.ForkWith(q.Context(), "new", 3, forkAs("twin"))
 		q.must(err)
 		q.want("new=working twin=queued")
 		q.tell("new", "end")
@@ -193,14 +193,16 @@ func TestNextRunWaitsForAnEndingActivity(t *testing.T) {
 			h, err := client.Run(q.Context(), q.c, slow, c.ends, client.InQueue(c.queue, "acme"))
 			q.must(err)
 			q.want(string(h.ID()) + "=Running")
+			says := "taken by " + string(h.ID()) // a canceled run waits for its activity
 			if !c.queue.Limits().WhenFull.Cancels() {
+				says = string(h.ID()) + " is still ending"
 				q.must(q.c.Terminate(q.Context(), h.ID(), nil))
 			}
 			next := history.InstanceID(fmt.Sprint("next-", i))
 			q.start(c.queue, next)
 			time.Sleep(c.waited) // simulated
 			q.want(string(next) + "=queued")
-			if a, err := q.c.Why(q.Context(), next); err != nil || !strings.Contains(a.String(), string(h.ID())+" is still ending") {
+			if a, err := q.c.Why(q.Context(), next); err != nil || !strings.Contains(a.String(), says) {
 				q.Errorf("why: %v, %v", a, err)
 			}
 			q.want(string(next) + "=working")
@@ -323,7 +325,7 @@ func TestNextRunWaitsForGrandchildren(t *testing.T) {
 	})
 }
 
-// A first try below format level 6 leaves no age either.
+// A first try that an old release has stored leaves no age either.
 func TestRetryWithoutAnAgeCountsFromItsFirstTry(t *testing.T) {
 	withQueues(t, func(q queueTest) {
 		q.must(q.try("old"))

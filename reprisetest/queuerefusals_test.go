@@ -136,7 +136,7 @@ func TestOldLimitsOfAQueue(t *testing.T) {
 		q.change(history.QueueChange{Queue: "x", Declared: &history.QueueLimits{PerKey: 7}})
 		in, err := q.c.Status(q.Context(), "parent")
 		q.must(err)
-		_, err = q.c.Fork(q.Context(), "parent", int(in.HistoryEvents), "fork")
+		_, err = q.c.ForkWith(q.Context(), "parent", int(in.HistoryEvents), forkAs("fork"))
 		q.must(err)
 		q.want("fork=Running")
 		if d, err := q.c.Queues().Get(q.Context(), history.QueueQuery{Queue: "x"}); err != nil || d.Limits.PerKey != 7 || d.Holding != 2 {
@@ -196,12 +196,12 @@ func TestStartsWithOneIDAskOnce(t *testing.T) {
 		if errs := all("a"); count(errs, nil) != 1 || count(errs, client.ErrExists) != 7 {
 			q.Errorf("starts with one ID: %v", errs)
 		}
-		if errs := all("b", client.UseExisting()); count(errs, reprise.ErrQueueFull) != 8 {
+		if errs := all("b", client.StartOnce("b")); count(errs, reprise.ErrQueueFull) != 8 {
 			q.Errorf("starts in a full queue: %v", errs)
 		}
 		q.tell("a", "end")
 		q.want("a=Completed b=none")
-		if errs := all("b", client.UseExisting()); count(errs, nil) != 8 {
+		if errs := all("b", client.StartOnce("b")); count(errs, nil) != 8 {
 			q.Errorf("starts that use the existing instance: %v", errs)
 		}
 		q.want("b=working")

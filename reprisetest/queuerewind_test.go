@@ -12,9 +12,11 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
-// When the run fails, it waits for an entity, for a child, and for a child that it has asked to end.
+// When the run fails, it waits for an entity, for a child, and for a child that it has asked to end. Only under old
+// rules can it end before that child.
 func TestNothingOfARewoundRunGoesOnWithoutPlace(t *testing.T) {
 	var (
 		busy   = reprise.NewOrchestrator[reprise.None, reprise.None]("busy")
@@ -52,7 +54,7 @@ func TestNothingOfARewoundRunGoesOnWithoutPlace(t *testing.T) {
 		q.tell("b", "end")
 		q.want("a=Completed child=Completed asked=Canceled")
 		wantServed("child", "clean-up", "parent")
-	}, func(r *reprise.Registry) {
+	}, oldrules.Option(), func(r *reprise.Registry) {
 		reprise.Bind(r, serve, func(_ *reprise.EntityContext, _ *int, who string) (none reprise.None, err error) {
 			if !repaired.Load() {
 				return none, errors.New("closed")

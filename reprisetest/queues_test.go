@@ -167,7 +167,7 @@ func TestQueuedInstanceExists(t *testing.T) {
 	withQueues(t, func(q queueTest) {
 		q.start(onePerKey, "a", "b", "c")
 		q.must(q.try("other", client.InQueue(onePerKey, "other")))
-		q.must(q.try("b", client.InQueue(onePerKey, "acme"), client.UseExisting()))
+		q.must(q.try("b", client.InQueue(onePerKey, "acme"), client.StartOnce("b")))
 		q.tell("b", "end")
 		q.want("a=working b=queued c=queued other=working")
 		q.wantCounts(onePerKey, 2, 2)
@@ -211,7 +211,7 @@ func TestRewindRestartAndForkWaitForAPlace(t *testing.T) {
 		q.want("a=resting b=Completed c=working")
 		in, err := q.c.Status(q.Context(), "a")
 		q.must(err)
-		_, err = q.c.Fork(q.Context(), "a", int(in.HistoryEvents), "fork")
+		_, err = q.c.ForkWith(q.Context(), "a", int(in.HistoryEvents), forkAs("fork"))
 		q.must(err)
 		q.tell("fork", "wake")
 		q.tell("a", "wake")
@@ -244,7 +244,7 @@ func TestForkOfARunWithoutPlace(t *testing.T) {
 		q.want("a=resting")
 		in, err := q.c.Status(q.Context(), "a")
 		q.must(err)
-		_, err = q.c.Fork(q.Context(), "a", int(in.HistoryEvents), "fork")
+		_, err = q.c.ForkWith(q.Context(), "a", int(in.HistoryEvents), forkAs("fork"))
 		q.must(err)
 		q.want("a=resting")
 		q.tell("fork", "wake")
@@ -298,7 +298,7 @@ func TestWhenAKeyIsFull(t *testing.T) {
 				}
 			}
 		}
-		q.must(q.try("a", client.InQueue(refusing, "acme"), client.UseExisting()))
+		q.must(q.try("a", client.InQueue(refusing, "acme"), client.StartOnce("a")))
 		q.start(newest, "new")
 		q.want("a=working b=working c=queued refused=none old=Canceled new=working")
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 )
 
 // newsroom runs an orchestrator that publishes, and fails in its first lives.
@@ -193,7 +194,7 @@ func TestRewindPublishesOnce(t *testing.T) {
 		for codecName, codec := range map[string]reprise.Codec{"json": reprise.JSON, "nonce": nonceCodec{}} {
 			t.Run(name+"/"+codecName, func(t *testing.T) {
 				bothWays(t, func(t *testing.T, start starter) {
-					n, want := openNewsroom(t, start, c.code, reprise.Edition(2), reprise.WithCodec(codec)), ""
+					n, want := openNewsroom(t, start, c.code, reprise.WithCodec(codec)), ""
 					for life, added := range c.lives {
 						if life > 0 {
 							if err := n.rewind("desk", c.undone); err != nil {
@@ -210,11 +211,11 @@ func TestRewindPublishesOnce(t *testing.T) {
 	}
 }
 
-func TestEditionOnePublishesAgain(t *testing.T) {
+func TestOldRulesPublishAgain(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		n := openNewsroom(t, start, func(n *newsroom, o *reprise.Orchestration, _ int) error {
 			return errors.Join(n.tell(o, 1), n.failBefore(1))
-		}, reprise.Edition(1))
+		}, oldrules.Option())
 		n.read("desk")
 		if err := n.rewind("desk", ""); err != nil || n.read("desk") != "1 1" {
 			t.Errorf("got %q, %v", n.read("desk"), err)
@@ -228,7 +229,7 @@ func TestRewoundForkPublishesOnce(t *testing.T) {
 		n := openNewsroom(t, start, func(n *newsroom, o *reprise.Orchestration, _ int) error {
 			n.say(o, "first")
 			return errors.Join(n.tell(o, 1), n.tell(o, 2), n.failBefore(1))
-		}, reprise.Edition(2))
+		})
 		time.Sleep(2 * time.Second) // simulated; the fork begins before the last turn
 		in, err := n.Client().Status(t.Context(), "desk")
 		if err == nil {
@@ -249,7 +250,7 @@ func TestRepeatedItemMayHaveALaterTime(t *testing.T) {
 		n := openNewsroom(t, start, func(n *newsroom, o *reprise.Orchestration, _ int) error {
 			n.say(o, o.Now().Format(time.RFC3339))
 			return n.failBefore(1)
-		}, reprise.Edition(2))
+		})
 		first := n.read("desk")
 		time.Sleep(time.Hour) // simulated
 		if err := n.rewind("desk", ""); err != nil || n.read("desk") != first {
@@ -284,7 +285,7 @@ func TestRepeatedItemsOutlastACrash(t *testing.T) {
 				return errors.Join(err, o.Sleep(time.Minute))
 			}
 			return group.Wait(o)
-		}, reprise.Edition(2))
+		})
 		send := func(text string) {
 			time.Sleep(2 * time.Second) // simulated; the activity has ended
 			if err := client.Raise(t.Context(), n.Client(), "desk", tip, text); err != nil {
@@ -325,7 +326,7 @@ func TestTooManyItemsNeedRepeats(t *testing.T) {
 				n.say(o, fmt.Sprint(i))
 			}
 			return n.failBefore(1)
-		}, reprise.Edition(2))
+		})
 		n.read("desk")
 		if err := n.rewind("desk", ""); err == nil || !strings.Contains(err.Error(), "published too much") {
 			t.Fatalf("got %v", err)

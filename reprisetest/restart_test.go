@@ -23,7 +23,7 @@ func wantRestartPreview(t *testing.T, c *client.Client, want string) {
 }
 
 func TestRestartKeepsMessageIDsAndShowsUntakenEvents(t *testing.T) {
-	r, _ := marina(2, func(o *reprise.Orchestration, _ int) error {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) error {
 		return errors.Join(o.Sleep(time.Minute), errors.New("sunk"))
 	})
 	bothWays(t, func(t *testing.T, start starter) {
@@ -48,7 +48,7 @@ func TestRestartKeepsMessageIDsAndShowsUntakenEvents(t *testing.T) {
 
 func TestRestartPreviewNamesAtMostOnceSteps(t *testing.T) {
 	once := reprise.AtMostOnce()
-	r, _ := marina(2, func(o *reprise.Orchestration, depth int) error {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, depth int) error {
 		if depth > 0 {
 			_, err := reprise.WithTimeout(o, time.Second, hailBoat.Start(o, 1, once))
 			return err

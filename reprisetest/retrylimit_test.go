@@ -5,13 +5,13 @@ package reprisetest_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 func TestScheduleToCloseEndsTheRetriesOfAHandler(t *testing.T) {
@@ -34,7 +34,7 @@ func TestScheduleToCloseEndsTheRetriesOfAHandler(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var calls atomic.Int32
 				var mended atomic.Bool
-				r := reprise.NewRegistry(reprise.Recommended())
+				r := reprise.NewRegistry()
 				reprise.Bind(r, pay, func(ctx context.Context, in reprise.None) (reprise.None, error) {
 					if mended.Load() && calls.Add(1) > c.calls+1 { // it needs a retry then, too
 						return in, nil
@@ -86,7 +86,7 @@ func TestRewindGivesALaterAttemptTheWholeTime(t *testing.T) {
 	)
 	bothWays(t, func(t *testing.T, start starter) {
 		var calls atomic.Int32
-		r := reprise.NewRegistry(reprise.Recommended())
+		r := reprise.NewRegistry()
 		reprise.Bind(r, pay, func(_ context.Context, in reprise.None) (reprise.None, error) {
 			if calls.Add(1) == 1 {
 				return in, errors.New("the bank is busy")
@@ -125,8 +125,13 @@ func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
 	)
 	bothWays(t, func(t *testing.T, start starter) {
 		var unknown atomic.Bool
-		r := reprise.NewRegistry(reprise.Recommended())
-		reprise.Bind(r, card, func(ctx context.Context, in reprise.None) (reprise.None, error) { <-ctx.Done(); return in, ctx.Err() })
+		var cards atomic.Int32
+		r := reprise.NewRegistry()
+		reprise.Bind(r, card, func(ctx context.Context, in reprise.None) (reprise.None, error) {
+			cards.Add(1)
+			<-ctx.Done()
+			return in, ctx.Err()
+		})
 		reprise.Bind(r, invoice, func(_ context.Context, in reprise.None) (reprise.None, error) { return in, nil })
 		reprise.Bind(r, ship, func(_ context.Context, in reprise.None) (reprise.None, error) {
 			time.Sleep(5 * time.Second) // of simulated time, so that it fails during the wait
@@ -141,8 +146,8 @@ func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
 			_, shipped := parcel.Await(o)
 			return in, errors.Join(paid, shipped)
 		})
-		node, ctx := start(t, r).Client(), t.Context()
-		h, err := client.Run(ctx, node, order, reprise.None{})
+		node, ctx := start(t, r, reprisetest.MayPark()).Client(), t.Context()
+		h, err := client.Run(ctx, node, order, reprise.None{}, client.WithID("order"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,8 +160,9 @@ func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
 		if _, err := h.Result(ctx); err == nil || !unknown.Load() {
 			t.Fatalf("the order has ended with %v; the card's outcome was unknown: %v", err, unknown.Load())
 		}
-		if err := h.Rewind(ctx, ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), `"card" would run again`) {
-			t.Errorf("got %v, want a refusal", err)
+		succeeds(t, h.Rewind(ctx, ""))
+		if state := settles(t, node); state != "parked" || cards.Load() != 1 {
+			t.Errorf("the order is %s after %d calls of the card", state, cards.Load())
 		}
 	})
 }

@@ -27,13 +27,12 @@ func TestRewindRepeatsNoActivityThatRunsAtMostOnce(t *testing.T) {
 		refused  bool
 		payments int32 // in the end
 	}{
-		"lost answer":        {true, 2},
-		"timeout":            {true, 2},
-		"crash":              {true, 2},
-		"still running":      {true, 2},
-		"declined":           {false, 1},
-		"a later error":      {false, 1},
-		"without the option": {false, 2},
+		"lost answer":   {true, 2},
+		"timeout":       {true, 2},
+		"crash":         {true, 2},
+		"still running": {true, 2},
+		"declined":      {false, 1},
+		"a later error": {false, 1},
 	} {
 		for _, root := range []reprise.Orchestrator[string, string]{order, outer} {
 			t.Run(trouble+"/"+root.Name(), func(t *testing.T) {
@@ -41,10 +40,7 @@ func TestRewindRepeatsNoActivityThatRunsAtMostOnce(t *testing.T) {
 					var payments atomic.Int32
 					var mended atomic.Bool
 					hangs := make(chan struct{})
-					r := reprise.NewRegistry(reprise.Recommended())
-					if trouble == "without the option" {
-						r = reprise.NewRegistry()
-					}
+					r := reprise.NewRegistry()
 					reprise.Bind(r, pay, func(ctx context.Context, _ string) (string, error) {
 						if trouble == "declined" && !mended.Load() {
 							return "", errors.New("declined")
@@ -108,7 +104,7 @@ func TestRewindRepeatsNoActivityThatRunsAtMostOnce(t *testing.T) {
 
 func TestRewindStartsNoPurgedChildAnew(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		w := newKiosk(t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, err := kioskChild.Call(o, "pay", reprise.ChildID("child"))
 			return err
 		}, "pay?")
@@ -131,7 +127,7 @@ func TestRewindMindsThePurgedChildOfATerminatedRun(t *testing.T) {
 		middle := reprise.NewOrchestrator[string, string]("middle")
 		waits := reprise.NewOrchestrator[string, string]("waits")
 		pays := reprise.NewOrchestrator[string, string]("pays")
-		r := reprise.NewRegistry(reprise.Recommended())
+		r := reprise.NewRegistry()
 		reprise.Bind(r, waits, func(o *reprise.Orchestration, in string) (string, error) { return in, o.Sleep(time.Hour) })
 		reprise.Bind(r, pays, func(o *reprise.Orchestration, in string) (string, error) {
 			if _, err := kioskDo.Call(o, in); err != nil {
@@ -162,7 +158,7 @@ func TestRewindStartsAChildThatItsQueueHasRefused(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		till := reprise.NewQueue("till", reprise.PerKey(1), reprise.RefuseWhenFull())
 		hold := reprise.NewOrchestrator[string, string]("hold")
-		r := reprise.NewRegistry(reprise.Recommended())
+		r := reprise.NewRegistry()
 		reprise.Bind(r, hold, func(o *reprise.Orchestration, in string) (string, error) { return in, o.Sleep(time.Minute) })
 		w := newKioskIn(r, t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, err := kioskChild.Call(o, "pay", reprise.InQueue(till, "a"))

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,7 +17,7 @@ import (
 )
 
 // The rewind would go back to a retry, an undo or a redone step. From there, the code would pay a second time.
-func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
+func TestRewindPaysOnceIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 	var (
 		card     = reprise.NewEvent[string]("card")
 		parcel   = reprise.NewOrchestrator[string, string]("parcel")
@@ -47,32 +46,32 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 	}
 	retryCharge := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Minute, c.Attempt < 2 })
 	for name, c := range map[string]struct {
-		code             kioskCode
-		undone           history.Undone
-		effects, refused string
-		second           bool // the first rewind fails again at once
+		code    kioskCode
+		undone  history.Undone
+		effects string
+		second  bool // the first rewind fails again at once
 	}{
 		"a late event after a retry": {code: besideParcel(func(o *reprise.Orchestration) error {
 			_, err := kioskDo.Call(o, "90", retryCharge)
 			return errors.Join(err, payInTime(o))
-		}), effects: "90 invoice", refused: "the failed try of kiosk.do"},
+		}), effects: "90 invoice"},
 		"a later try of a child has paid": {code: besideParcel(func(o *reprise.Orchestration) error {
 			_, err := checkout.Call(o, "90", retryCharge)
 			return err
-		}), effects: "90", refused: "checkout"},
+		}), effects: "90"},
 		"a default in a loop that succeeds": {code: besideParcel(func(o *reprise.Orchestration) error {
 			price, _ := kioskChild.Call(o, "90")
 			kioskDo.Start(o, "pay-"+cmp.Or(price, "100"))
 			slept := o.Sleep(time.Minute)
 			_, err := kioskChild.Call(o, "90")
 			return errors.Join(slept, err)
-		}), effects: "pay-100 90", refused: "the failed try of kiosk.child"},
+		}), effects: "pay-100 90"},
 		"a late event after a redone step": {code: func(o *reprise.Orchestration, s *reprise.Saga) error {
 			_, reserved := reprise.Step(o, s, reserve, kioskUndo, "seat").Await(o)
 			paid := errors.Join(payInTime(o), o.Sleep(time.Hour))
 			_, lost := kioskDo.Call(o, "ship")
 			return errors.Join(reserved, paid, lost)
-		}, undone: history.RedoUndone, effects: "invoice -seat", refused: "another step in its place"},
+		}, undone: history.RedoUndone, effects: "invoice -seat"},
 		"a look before a redone step": {code: func(o *reprise.Orchestration, s *reprise.Saga) error {
 			means, _, looked := card.TryReceive(o)
 			kioskDo.Start(o, cmp.Or(means, "invoice"))
@@ -80,7 +79,7 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 			slept := o.Sleep(time.Hour)
 			_, lost := kioskDo.Call(o, "ship")
 			return errors.Join(looked, reserved, slept, lost)
-		}, undone: history.RedoUndone, effects: "invoice -seat", refused: "another step in its place"},
+		}, undone: history.RedoUndone, effects: "invoice -seat"},
 		"a voucher for a failed undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			slept := o.Sleep(time.Hour)
 			err := overbook(o, "suite")
@@ -89,14 +88,14 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 				return errors.Join(err, given)
 			}
 			return slept
-		}, effects: "voucher", refused: kioskUndo.Name()},
+		}, effects: "voucher"},
 		"a second rewind goes back to an undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			return errors.Join(overbook(o, "seat"), payInTime(o), o.Sleep(time.Hour))
-		}, second: true, undone: history.KeepUndone, effects: "-seat invoice", refused: "another step in its place"},
+		}, second: true, undone: history.KeepUndone, effects: "-seat invoice"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				r := reprise.NewRegistry(reprise.Recommended())
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
+				r := rules.registry()
 				reprise.Bind(r, reserve, func(context.Context, string) (reprise.None, error) { return reprise.None{}, nil })
 				reprise.Bind(r, parcel, func(o *reprise.Orchestration, in string) (string, error) {
 					if err := o.Sleep(time.Hour); err != nil {
@@ -110,7 +109,7 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 					}
 					return kioskDo.Call(o, "mail")
 				})
-				w := newKioskIn(r, t, start, c.code, "90")
+				w := newKioskIn(r, t, mayPark(start), c.code, "90")
 				time.AfterFunc(10*time.Second, func() { w.breaks("mail", "ship", "-suite") }) // of simulated time, between two tries
 				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
 				time.Sleep(30 * time.Minute) // of simulated time, so that the card comes too late
@@ -118,46 +117,31 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 				if w.breaks(); c.second {
 					w.ends("order", w.rewind(""), history.Failed, "")
 				}
-				if err = w.rewind(c.undone); err == nil {
-					w.ends("order", nil, history.Completed, "ship") // shows what was doubled
-				}
-				w.refused(err, c.refused)
+				w.parks(w.rewind(c.undone), "")
 			})
 		})
 	}
 }
 
-// If only the child refused, its parent would get another error, and might start a second child for it.
+// If only the child refused, its parent would get another error, and might start a second child for it. Under old
+// rules, a run can end before an entity has answered.
 func TestObjectionOfAChildRefusesTheRewindOfItsParent(t *testing.T) {
-	card := reprise.NewEvent[string]("card")
-	for refusal, code := range map[string]func(*reprise.Orchestration) error{
-		"another step in its place": func(o *reprise.Orchestration) error {
-			means, _, err := card.TryReceive(o)
-			return errors.Join(err, kioskAdd.Signal(o, kioskBook.Key("a"), cmp.Or(means, "slow invoice")))
-		},
-		"has no answer": func(o *reprise.Orchestration) error {
+	bothWays(t, func(t *testing.T, start starter) {
+		var repaired atomic.Bool
+		w := newKioskIn(oldRules.registry(), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			kioskAdd.Start(o, kioskBook.Key("a"), "slow invoice")
-			return o.Sleep(time.Millisecond)
-		},
-	} {
-		t.Run(refusal, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				var repaired atomic.Bool
-				w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
-					if err := code(o); err != nil || repaired.Load() {
-						return err
-					}
-					return errors.New("a bug")
-				})
-				w.fails(kioskOuter, "")
-				repaired.Store(true)
-				w.refused(w.rewind(""), refusal)
-				if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "rewind order --guarded") {
-					t.Errorf("why says %v, %v", why, err)
-				}
-				time.Sleep(time.Minute) // of simulated time, until the entity has answered
-				w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "slow invoice")
-			})
+			if err := o.Sleep(time.Millisecond); err != nil || repaired.Load() {
+				return err
+			}
+			return errors.New("a bug")
 		})
-	}
+		w.fails(kioskOuter, "")
+		repaired.Store(true)
+		w.refused(w.rewind(""), "has no answer")
+		if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(why.String(), "an entity has not answered") {
+			t.Errorf("why says %v, %v", why, err)
+		}
+		time.Sleep(time.Minute) // of simulated time, until the entity has answered
+		w.ends("order", w.rewind(""), history.Completed, "slow invoice")
+	})
 }

@@ -62,8 +62,8 @@ func TestRewindKeepsACancellation(t *testing.T) {
 	} {
 		for _, choice := range []history.Undone{"", history.RedoUndone.AllowRepeats()} {
 			t.Run(name+"/"+string(choice), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, sellLot, c.broken...)
+				underEachRules(t, func(t *testing.T, start starter, rules rules) {
+					w := newKioskIn(rules.registry(), t, start, sellLot, c.broken...)
 					w.withdraws(kioskOrder, "order", c.before)
 					w.changesAll(client.Filter{}, client.Change{Action: history.Rewind, Undone: choice}, 1, 0, 0)
 					w.ends("order", nil, history.Canceled, c.after)
@@ -75,7 +75,7 @@ func TestRewindKeepsACancellation(t *testing.T) {
 
 func TestRewoundRunShowsItsCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
 			if _, err := reprise.Step(o, s, kioskDo, kioskUndo.With(reprise.Retry(2, time.Hour)), "a").Await(o); err != nil {
 				return err
 			}
@@ -99,9 +99,9 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 		_, err := kioskDo.Call(o, "sell")
 		return err
 	}
-	t.Run("is refused in edition 2", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, ownError)
+	t.Run("is refused", func(t *testing.T) {
+		underEachRules(t, func(t *testing.T, start starter, rules rules) {
+			w := newKioskIn(rules.registry(), t, start, ownError)
 			w.withdraws(kioskOrder, "order", "")
 			w.refused(w.rewind(""), "take the cancellation back")
 			if n := w.dryRunOfAll(rewind); n.Objections[history.ObjectionCanceled] != 1 || n.Uncancels != 0 {
@@ -116,14 +116,14 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 	})
 	t.Run("is announced for a step that you have chosen", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
 				if _, err := kioskDo.Call(o, "advertise"); err == nil {
 					return nil
 				}
 				return ownError(o, s)
 			}, "advertise")
 			w.withdraws(kioskOrder, "order", "")
-			chosen := client.Change{Action: history.Rewind, Guard: &history.Guard{From: kioskDo.Name()}}
+			chosen := client.Change{Action: history.Rewind, Undone: allowed.Undone, Guard: &history.Guard{From: kioskDo.Name()}}
 			p, err := w.Client().Preview(t.Context(), "order", chosen)
 			if err != nil || p.Plan == nil || p.Plan.Point != history.PointChosen || !strings.Contains(strings.Join(p.Consequences, " "), "takes the cancellation back") {
 				t.Errorf("%+v, %v", p, err)
@@ -135,7 +135,7 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 	})
 	t.Run("is not announced for a fork from after it", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 				canceled := o.WaitUntilCanceled()
 				return o.Shielded(func(o *reprise.Orchestration) error {
 					return fmt.Errorf("no sale: %v", errors.Join(canceled, o.Sleep(time.Minute)))
@@ -160,23 +160,13 @@ func TestRewindThatForgetsACancellation(t *testing.T) {
 			}
 		})
 	})
-	t.Run("is counted in edition 1", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			w := newKioskIn(reprise.NewRegistry(reprise.Edition(1)), t, startInNode, sellLot, "-a", "-b")
-			w.withdraws(kioskOrder, "order", "a b")
-			if n := w.dryRunOfAll(rewind); n.Objected != 0 || n.Uncancels != 1 {
-				t.Errorf("dry run: %+v", n)
-			}
-			w.ends("order", w.rewind(""), history.Completed, "sell")
-		})
-	})
 }
 
 // A parent may take back its own cancellation of a child, but not that of somebody else.
 func TestRewindOfAParentAndACanceledChild(t *testing.T) {
 	parent := reprise.NewOrchestrator[reprise.None, reprise.None]("auction")
 	auction := func(t *testing.T, broken ...string) *kiosk {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, parent, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
 			lot := kioskOrder.Start(o, in, reprise.ChildID("lot"))
 			if slices.Contains(broken, "advertise") {
@@ -204,7 +194,7 @@ func TestRewindOfAParentAndACanceledChild(t *testing.T) {
 
 func TestRewindOfAParentSellsNoWithdrawnLot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, parent := reprise.NewRegistry(reprise.Edition(2)), reprise.NewOrchestrator[reprise.None, reprise.None]("auction")
+		r, parent := reprise.NewRegistry(), reprise.NewOrchestrator[reprise.None, reprise.None]("auction")
 		reprise.Bind(r, parent, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
 			return kioskOrder.Call(o, in, reprise.ChildID("lot"))
 		})
@@ -230,7 +220,7 @@ func TestCanceledRunFailsWithItsCleanup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 					return errors.Join(o.Sleep(time.Hour), o.Shielded(c.cleanup))
 				}, "-a")
 				w.withdraws(c.root, "order", "")
@@ -242,7 +232,7 @@ func TestCanceledRunFailsWithItsCleanup(t *testing.T) {
 // The payment has begun before the cancellation, so it is no part of the cleanup.
 func TestRewindOfACleanupRepeatsNoEarlierStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			return o.Shielded(func(o *reprise.Orchestration) error {
 				_, unpaid := kioskDo.Call(o, "pay", reprise.Retry(2, 2*time.Minute))
 				if unpaid == nil {

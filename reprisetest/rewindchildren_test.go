@@ -92,8 +92,12 @@ func TestChildThatDoesNotGoOnKeepsItsOutcome(t *testing.T) {
 					q.wantBuying(unknown, "")
 					prepare(q)
 					rewound.Store(true)
+					var choices client.RewindOptions
+					if cause == "declined" { // the purged child starts anew
+						choices.Undone = choices.Undone.AllowRepeats()
+					}
 					for range 2 {
-						q.must(q.c.Rewind(q.Context(), "parent", ""))
+						q.must(q.c.RewindWith(q.Context(), "parent", choices))
 						q.wantBuying(unknown, cause)
 					}
 				}, buying{pay, []reprise.ChildOption{reprise.InQueue(newestOnly, "acme")}}.bind)
@@ -156,7 +160,7 @@ func TestRewoundRetryKeepsTheOutcomeOfAReplacedChild(t *testing.T) {
 		q.startBuying()
 		q.wantBuying(true, "declined")
 		for range 2 {
-			q.must(q.c.Rewind(q.Context(), "parent", ""))
+			q.must(q.c.RewindWith(q.Context(), "parent", decide(history.RunAgain, buyingChild.Name())))
 			q.wantBuying(true, "declined")
 		}
 	}, bindTwoTries(&charges, 1))
@@ -170,7 +174,7 @@ func TestDisplacedRetryKeepsTheOutcomeOfItsLastTry(t *testing.T) {
 		q.startBuying()
 		q.wantBuying(true, "")
 		q.start(newestOnly, "new")
-		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.must(q.c.RewindWith(q.Context(), "parent", decide(history.Ignore, buyingChild.Name()))) // it makes no second try
 		q.wantBuying(true, "newer")
 	}, bindTwoTries(&charges, 2))
 }
@@ -204,12 +208,14 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		q.must(q.c.Rewind(q.Context(), "parent", ""))
 		q.want("child=queued")
 		q.must(q.c.Terminate(q.Context(), "child", nil))
-		q.wantBuying(false, "terminated")
+		q.wantBuying(true, "terminated")
 		q.tell("other", "end")
 		if err := q.c.Rewind(q.Context(), "parent", ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "before its code went on") {
 			q.Fatalf("the second rewind: %v", err)
 		}
-		q.must(q.c.RewindWith(q.Context(), "parent", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
+		again := decide(history.RunAgain, charge.Name())
+		again.Undone = again.Undone.AllowRepeats()
+		q.must(q.c.RewindWith(q.Context(), "parent", again))
 		q.wantBuying(false, "unknown=false: the end")
 		if n := mails.Load(); n != 1 {
 			q.Errorf("%d mails were sent", n)

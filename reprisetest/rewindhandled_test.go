@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,10 +15,11 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 // The card is declined while the parcel is on its way, and then the parcel is lost. A rewind goes back to the card.
-func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
+func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 	var (
 		outer   = reprise.NewOrchestrator[reprise.None, reprise.None]("outer")
 		order   = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
@@ -44,41 +44,41 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 		return errors.Join(slept, orInvoice(o, err))
 	}
 	for name, c := range map[string]struct {
-		pays    func(o *reprise.Orchestration) error
-		refused string // the step that the refusal names
+		pays  func(o *reprise.Orchestration) error
+		parks bool
 	}{
-		"activity": {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5"); return orInvoice(o, err) }, "card"},
-		"retried":  {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return orInvoice(o, err) }, "card"},
+		"activity": {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5"); return orInvoice(o, err) }, true},
+		"retried":  {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return orInvoice(o, err) }, true},
 		"local": {func(o *reprise.Orchestration) error {
 			_, err := card.Call(o, "5", reprise.Local())
 			return orInvoice(o, err)
-		}, ""},
+		}, false},
 		"local, after the commit for its key": {func(o *reprise.Orchestration) error {
 			_, err := card.Call(o, "with a key", reprise.Local())
 			return orInvoice(o, err)
-		}, "card"},
-		"child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5"); return orInvoice(o, err) }, "payment"},
+		}, false},
+		"child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5"); return orInvoice(o, err) }, true},
 		"after the parcel, with the same message": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			_, err := card.Call(o, "5")
 			return errors.Join(slept, orInvoice(o, err))
-		}, "card"},
+		}, true},
 		"timeout after the parcel": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			_, err := reprise.WithTimeout(o, time.Second, card.Start(o, "hangs"))
 			return errors.Join(slept, orInvoice(o, err))
-		}, "card"},
+		}, true},
 		"timeout in the wait for a retry": {func(o *reprise.Orchestration) error {
 			return timesOut(o, card.Start(o, "blocked", late))
-		}, "card"},
+		}, true},
 		"timeout in the wait for the retry of a child": {func(o *reprise.Orchestration) error {
 			return timesOut(o, payment.Start(o, "blocked", late))
-		}, "payment"},
+		}, true},
 		"time limit that is kept": {func(o *reprise.Orchestration) error {
 			_, declined := card.Call(o, "blocked")
 			_, err := reprise.WithTimeout(o, time.Hour, think.Start(o, ""))
 			return errors.Join(err, orInvoice(o, declined))
-		}, "ship"}, // not the card: the invoice has only followed the loss of the parcel
+		}, false},
 		"timeout beside a failure that is retried": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Hour, c.Attempt < 2 })
@@ -87,13 +87,13 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			paid := orInvoice(o, err)
 			_, lost := second.Await(o)
 			return errors.Join(slept, paid, lost)
-		}, "card"},
+		}, true},
 		"another step is retried": {func(o *reprise.Orchestration) error {
 			first, second := card.Start(o, "5", twice), ship.Start(o, "", reprise.Retry(2, time.Second))
 			_, declined := first.Await(o)
 			_, lost := second.Await(o)
 			return errors.Join(declined, lost)
-		}, ""},
+		}, false},
 		"a child is retried": {func(o *reprise.Orchestration) error {
 			first, second := card.Start(o, "5"), report.Start(o, "", reprise.Retry(2, time.Second))
 			_, lost := second.Await(o)
@@ -101,17 +101,17 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 				return declined
 			}
 			return lost
-		}, "report"}, // its second try has other keys, and may have acted
-		"collected":       {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return err }, ""},
-		"collected child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5", twice); return err }, "payment"},
+		}, true}, // its second try has other keys, and may have acted
+		"collected":       {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return err }, false},
+		"collected child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5", twice); return err }, true},
 	} {
 		for _, root := range []reprise.Orchestrator[reprise.None, reprise.None]{order, outer} {
 			t.Run(name+"/"+root.Name(), func(t *testing.T) {
-				bothWays(t, func(t *testing.T, start starter) {
+				underEachRules(t, func(t *testing.T, start starter, rules rules) {
 					var payments atomic.Int32
 					var mended atomic.Bool
 					var node *client.Client
-					r := reprise.NewRegistry(reprise.Recommended())
+					r := rules.registry()
 					reprise.Bind(r, invoice, func(context.Context, string) (string, error) { payments.Add(1); return "", nil })
 					reprise.Bind(r, card, func(ctx context.Context, in string) (string, error) {
 						if !mended.Load() {
@@ -152,7 +152,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						_, shipped := parcel.Await(o)
 						return in, errors.Join(paid, shipped)
 					})
-					node = start(t, r).Client()
+					node = start(t, r, reprisetest.MayPark()).Client()
 					ctx := t.Context()
 					h, err := client.Run(ctx, node, root, reprise.None{}, client.WithID("order"))
 					if err != nil {
@@ -162,21 +162,13 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						t.Fatal("the order has not failed")
 					}
 					mended.Store(true)
-					if err = h.Rewind(ctx, ""); c.refused == "" {
-						if in, waitErr := node.Wait(ctx, "order"); in.Status != history.Completed || payments.Load() != 1 {
-							t.Errorf("%v with %d payments, want 1; %v, %v", in.Status, payments.Load(), err, waitErr)
-						}
-						return
+					want, paid := "Completed", int32(1)
+					if c.parks {
+						want, paid = "parked", payments.Load()
 					}
-					if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), fmt.Sprintf("%q would run again", c.refused)) {
-						t.Fatalf("got %v, want a refusal", err)
-					}
-					if why, err := node.Why(ctx, "order"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "rewind order --guarded]") {
-						t.Errorf("why says %v, %v", why, err)
-					}
-					plan, err := node.Preview(ctx, "order", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()})
-					if err != nil || !strings.Contains(fmt.Sprint(plan.Consequences), fmt.Sprintf("%q.", c.refused)) {
-						t.Errorf("the dry run says %q, %v", plan.Consequences, err)
+					succeeds(t, h.Rewind(ctx, ""))
+					if state := settles(t, node); state != want || payments.Load() != paid {
+						t.Errorf("%s with %d payments, want %s with %d", state, payments.Load(), want, paid)
 					}
 				})
 			})
@@ -191,7 +183,7 @@ func (ownJSON) Encode(v any) ([]byte, error)    { return json.Marshal(v) }
 func (ownJSON) Decode(data []byte, v any) error { return json.Unmarshal(data, v) }
 
 // The code acts because of an error, and then returns it.
-func TestRewindIsRefusedIfAStepMayDependOnAnError(t *testing.T) {
+func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 	rebate := reprise.NewEvent[int]("rebate")
 	payWithRebate := func(o *reprise.Orchestration, _ *reprise.Saga) error {
 		less, missing := rebate.Await(o)
@@ -202,22 +194,22 @@ func TestRewindIsRefusedIfAStepMayDependOnAnError(t *testing.T) {
 		return errors.Join(err, fmt.Errorf("check the amount: %v", missing))
 	}
 	for name, c := range map[string]struct {
-		code             kioskCode
-		trouble          func(context.Context, *client.Client) error
-		effects, refused string
+		code            kioskCode
+		trouble         func(context.Context, *client.Client) error
+		effects, rewind string
 	}{
 		"a default": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			price, missing := kioskDo.Call(o, "90")
 			_, err := kioskDo.Call(o, "pay-"+cmp.Or(price, "100"))
 			return errors.Join(missing, err)
-		}, effects: "pay-100", refused: kioskDo.Name()},
+		}, effects: "pay-100", rewind: "parks"},
 		"a default in a loop that looks like a retry": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			price, first := kioskChild.Call(o, "90")
 			kioskDo.Start(o, "pay-"+cmp.Or(price, "100"))
 			slept := o.Sleep(time.Second)
 			_, second := kioskChild.Call(o, "90")
 			return errors.Join(first, slept, second)
-		}, effects: "pay-100", refused: kioskChild.Name()},
+		}, effects: "pay-100", rewind: "parks"},
 		"a refund without a saga": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, paid := kioskDo.Call(o, "pay")
 			_, err := kioskDo.Call(o, "ship")
@@ -225,48 +217,52 @@ func TestRewindIsRefusedIfAStepMayDependOnAnError(t *testing.T) {
 				_, paid = kioskUndo.Call(o, "pay")
 			}
 			return errors.Join(err, paid)
-		}, effects: "pay -pay", refused: kioskDo.Name()},
+		}, effects: "pay -pay", rewind: "parks"},
 		"a cancellation": {payWithRebate, func(ctx context.Context, c *client.Client) error {
 			return client.Attach(c, kioskOrder, "order").Cancel(ctx)
-		}, "pay-100", "the canceled wait"},
+		}, "pay-100", "is refused"},
 		"an error of the codec": {payWithRebate, func(ctx context.Context, c *client.Client) error {
 			return client.Raise(ctx, c, "order", reprise.NewEvent[string]("rebate"), "ten")
-		}, "pay-100", "the codec"},
+		}, "pay-100", "fails again"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				w := newKioskIn(reprise.NewRegistry(reprise.Recommended(), reprise.WithCodec(ownJSON{})), t, start, c.code, "90", "ship")
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
+				w := newKioskIn(rules.registry(reprise.WithCodec(ownJSON{})), t, mayPark(start), c.code, "90", "ship")
 				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
 				if time.Sleep(time.Minute); c.trouble != nil { // of simulated time, until the code waits for the rebate
 					err = errors.Join(err, c.trouble(t.Context(), w.Client()))
 				}
 				w.ends("order", err, history.Failed, c.effects)
-				if w.breaks(); c.refused == "the codec" { // only the second rewind goes back to such an error
+				switch w.breaks(); c.rewind {
+				case "parks":
+					w.parks(w.rewind(""), "")
+				case "fails again":
 					w.ends("order", w.rewind(""), history.Failed, "")
+				default:
+					w.refused(w.rewind(""), "take the cancellation back")
 				}
-				w.refused(w.rewind(""), fmt.Sprintf("%q would run again", c.refused))
 			})
 		})
 	}
 }
 
-func TestAllowedRepeatsRepeatNothingIfTheCodeHasOnlyCollectedErrors(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+func TestRunAgainRepeatsNothingIfTheCodeHasOnlyCollectedErrors(t *testing.T) {
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
+		w := newKioskIn(rules.registry(), t, mayPark(start), func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, shipped := kioskDo.Call(o, "ship")
 			_, paid := kioskDo.Call(o, "pay")
 			return errors.Join(shipped, paid)
 		}, "ship")
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		w.refused(w.rewind(""), "--allow-repeats")
-		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "ship")
+		w.parks(w.rewind(""), "")
+		w.ends("order", w.decide(history.RunAgain, kioskDo.Name()), history.Completed, "ship")
 	})
 }
 
 func TestRetriesOfChildrenHoldUpNoRewind(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
+		w := newKioskIn(rules.registry(), t, mayPark(start), func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			thrice := reprise.Retry(3, time.Minute)
 			packing, paying := kioskChild.Start(o, "pack", thrice), kioskChild.Start(o, "pay", thrice)
 			_, packed := packing.Await(o)
@@ -286,9 +282,9 @@ func TestRetriesOfChildrenHoldUpNoRewind(t *testing.T) {
 }
 
 // The loop looks like a retry. But the code returns the first failure, so a rewind would repeat that payment.
-func TestRewindIsRefusedIfALoopHasPaidAtItsSecondTry(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+func TestRewindParksIfALoopHasPaidAtItsSecondTry(t *testing.T) {
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
+		w := newKioskIn(rules.registry(), t, mayPark(start), func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, first := kioskChild.Call(o, "pay")
 			slept := o.Sleep(time.Minute)
 			_, second := kioskChild.Call(o, "pay")
@@ -296,6 +292,6 @@ func TestRewindIsRefusedIfALoopHasPaidAtItsSecondTry(t *testing.T) {
 		}, "pay")
 		time.AfterFunc(10*time.Second, func() { w.breaks() }) // of simulated time, between the two tries
 		w.fails(kioskOrder, "pay")
-		w.refused(w.rewind(""), fmt.Sprintf("%q would run again", kioskChild.Name()))
+		w.parks(w.rewind(""), "")
 	})
 }

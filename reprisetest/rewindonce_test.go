@@ -29,9 +29,9 @@ func TestRewindSendsNoCallTwice(t *testing.T) {
 		return err
 	}
 	for name, c := range map[string]struct{ broken, effects string }{"done": {"", "slow ship"}, "declined": {"slow", "ship slow"}} {
-		t.Run(name+" after the end", func(t *testing.T) {
+		t.Run(name+" after the end", func(t *testing.T) { // only under old rules can the run end before the answer
 			synctest.Test(t, func(t *testing.T) {
-				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error { return book(o) }, "ship", c.broken)
+				w := newKioskIn(oldRules.registry(), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error { return book(o) }, "ship", c.broken)
 				w.fails(kioskOrder, "")
 				w.refused(w.rewind(history.KeepUndone), "has no answer")
 				time.Sleep(2 * time.Second)
@@ -49,9 +49,9 @@ func TestRewindSendsNoCallTwice(t *testing.T) {
 				return errors.Join(err, o.Sleep(2*time.Second))
 			}, "check")
 			w.fails(kioskOrder, "slow")
-			w.ends("order", w.rewind(""), history.Failed, "")
+			w.ends("order", w.decide(history.RunAgain, kioskDo.Name()), history.Failed, "")
 			w.breaks()
-			err := w.rewind("")
+			err := w.decide(history.RunAgain, kioskDo.Name())
 			time.Sleep(3 * time.Second)
 			w.ends("order", err, history.Completed, "check")
 		})
@@ -79,14 +79,17 @@ func TestChildAloneDoesNotShipWhatWasRefunded(t *testing.T) {
 		w.ends("back", rewind("back", ""), history.Completed, "-pay")
 		w.refused(rewind("ship", ""), `a part of "order"`)
 		w.refused(rewind("ship", history.RedoUndone), `a part of "order"`)
-		w.ends("ship", rewind("ship", history.KeepUndone), history.Completed, "ship")
+		w.refused(rewind("ship", history.KeepUndone), "--run-again kiosk.child")
+		alone := decide(history.RunAgain, kioskChild.Name())
+		alone.Undone = history.KeepUndone
+		w.ends("ship", w.Client().RewindWith(t.Context(), "ship", alone), history.Completed, "ship")
 	})
 }
 
 func TestRedoRepeatsNoStepWithTheTime(t *testing.T) {
-	for dated, refused := range map[string]bool{"check": false, "pay": true, "mail": true, "ship": false} {
+	for dated, parks := range map[string]bool{"check": false, "pay": true, "mail": true, "ship": false} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
+			w := newKiosk(t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
 				stamp := ""
 				for _, step := range strings.Fields("check pay mail ship") {
 					if step == dated {
@@ -103,9 +106,9 @@ func TestRedoRepeatsNoStepWithTheTime(t *testing.T) {
 			w.fails(kioskOrder, "check pay mail -pay")
 			w.breaks()
 			time.Sleep(time.Second)
-			if err := w.rewind(history.RedoUndone); refused {
-				w.refused(err, "has read the clock")
-				w.ends("order", w.rewind(history.KeepUndone), history.Completed, "ship")
+			if err := w.rewind(history.RedoUndone); parks {
+				w.parks(err, "pay")
+				w.ends("order", w.decide(history.KeepResult, kioskDo.Name()), history.Completed, "ship")
 			} else {
 				w.ends("order", err, history.Completed, "pay ship")
 			}
@@ -143,20 +146,5 @@ func TestRecordedLocalInputsAreEncrypted(t *testing.T) {
 		if sealed != 2 || runs.Load() != 2 {
 			t.Errorf("%d encrypted inputs and %d runs, want 2 of each", sealed, runs.Load())
 		}
-	})
-}
-
-func TestEndOfAChildIsNoReadOfTheClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
-			_, pay := reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
-			_, pack := kioskChild.Call(o, "pack")
-			_, mail := kioskDo.Call(o, "mail")
-			_, ship := kioskDo.Call(o, "ship")
-			return errors.Join(pay, pack, mail, ship)
-		}, "ship")
-		w.fails(kioskOrder, "pay pack mail -pay")
-		w.breaks()
-		w.ends("order", w.rewind(history.RedoUndone), history.Completed, "pay ship")
 	})
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/reprisetest"
 )
 
 // outbid holds two deposits. If gives says so, it gives that of the loser back.
@@ -57,7 +56,7 @@ func TestRedoLeavesAnUndoFromBeforeTheFailure(t *testing.T) {
 			t.Run(name+"/"+lost, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					code := outbid(loser, func() bool { return true }, then)
-					w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, startInNode, code, "ship")
+					w := newKiosk(t, startInNode, code, "ship")
 					w.fails(kioskOrder, "a b -"+lost+" -"+won)
 					w.ends("order", w.rewind(history.RedoUndone), history.Failed, won+" -"+won)
 					w.breaks()
@@ -73,9 +72,7 @@ func TestRedoParksIfTheCodeSkipsAnEarlierUndo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changed atomic.Bool
 		code := outbid(0, func() bool { return !changed.Load() }, shipLot)
-		w := newKioskIn(reprise.NewRegistry(reprise.Edition(2)), t, func(t *testing.T, r *reprise.Registry, _ ...reprisetest.Option) *site {
-			return startInNode(t, r, reprisetest.MayPark())
-		}, code, "ship")
+		w := newKiosk(t, mayPark(startInNode), code, "ship")
 		w.fails(kioskOrder, "a b -a -b")
 		w.breaks()
 		changed.Store(true)
@@ -91,7 +88,7 @@ func TestRedoParksIfTheCodeSkipsAnEarlierUndo(t *testing.T) {
 // All steps have one name, and the bytes of their inputs change.
 func TestRedoWithARandomNonce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2), reprise.WithCodec(nonceCodec{}))
+		r := reprise.NewRegistry(reprise.WithCodec(nonceCodec{}))
 		w := newKioskIn(r, t, startInNode, payAndShip(kioskDo.With(reprise.Retry(2, time.Second)), kioskUndo), "ship")
 		w.fails(kioskOrder, "check pay mail -pay")
 		w.ends("order", w.rewind(history.RedoUndone), history.Failed, "pay -pay")

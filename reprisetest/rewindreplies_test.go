@@ -54,7 +54,7 @@ type inn struct {
 
 // openInn starts a trip for day 1.
 func openInn(t *testing.T, start starter, trip func(*reprise.Orchestration, int) (int, error)) *inn {
-	w, r := &inn{t: t, id: "stay"}, reprise.NewRegistry(reprise.Edition(2), reprise.WithCodec(nonceCodec{}))
+	w, r := &inn{t: t, id: "stay"}, reprise.NewRegistry(reprise.WithCodec(nonceCodec{}))
 	w.down.Store(new(reprise.NonRetryable(errors.New("the bank is down"))))
 	reprise.Bind(r, stayTrip, trip)
 	reprise.Bind(r, stayBook, func(_ context.Context, day int) (int, error) {

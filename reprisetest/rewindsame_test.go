@@ -36,7 +36,7 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var b graceBank
 				var validFrom atomic.Int32
-				r := reprise.NewRegistry(reprise.RewindIgnoresTimestamps())
+				r := reprise.NewRegistry()
 				reprise.Bind(r, check, func(_ context.Context, day int) (int, error) {
 					if day < int(validFrom.Load()) {
 						return 0, errors.New("not valid")
@@ -67,7 +67,8 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 						t.Fatalf("paid for the days %q, want %s; %v", b.read(), want, err)
 					}
 					validFrom.Add(-1)
-					err = h.Rewind(t.Context(), "")
+					// Only the comparison of inputs then keeps a payment from running again.
+					err = c.RewindWith(t.Context(), h.ID(), decide(history.Ignore, check.Name(), pay.Name(), child.Name()))
 				}
 			})
 		})
@@ -78,13 +79,13 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 	for name, refusal := range map[string]string{
 		"purged": "history is gone", "continued": "history is gone", "waits": "may still undo",
 		"purged without saga": "", "continued without saga": "", "waits without saga": "",
-		"purged with Add": "history is gone", "continued with Add": "history is gone",
+		"purged with OnFailure": "history is gone", "continued with OnFailure": "history is gone",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began, paid, undone := time.Now(), "pay", "pay -pay"
 				name, plain := strings.CutSuffix(name, " without saga")
-				name, added := strings.CutSuffix(name, " with Add")
+				name, added := strings.CutSuffix(name, " with OnFailure")
 				if plain {
 					paid, undone = "", ""
 				}
@@ -93,7 +94,7 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 						return nil
 					}
 					if added {
-						s.Add("pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay"); return err })
+						s.OnFailure(o, "pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay"); return err })
 						_, err = kioskDo.Call(o, "pay")
 					} else if !plain {
 						_, err = reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
@@ -119,13 +120,16 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 					w.ends("ship", err, history.Failed, paid)
 				}
 				w.breaks()
-				plan, err := c.Preview(ctx, "ship", client.Change{Action: history.Rewind})
+				w.refused(c.Rewind(ctx, "ship", ""), `a part of "order"`)
+				alone := decide(history.RunAgain, kioskChild.Name())
+				plan, err := c.Preview(ctx, "ship", client.Change{Action: history.Rewind, Guard: alone.Guard})
 				if warns := strings.Contains(fmt.Sprint(plan.Consequences), "Check that first"); err != nil || warns != (plain && name != "waits") {
 					t.Errorf("the dry run says %q, %v", plan.Consequences, err)
 				}
-				if err = c.Rewind(ctx, "ship", ""); refusal != "" {
+				if err = c.RewindWith(ctx, "ship", alone); refusal != "" {
 					w.refused(err, refusal)
-					err = c.RewindWith(ctx, "ship", client.RewindOptions{Undone: history.KeepUndone})
+					alone.Undone = history.KeepUndone
+					err = c.RewindWith(ctx, "ship", alone)
 				}
 				w.ends("ship", err, history.Completed, "ship")
 			})
@@ -133,10 +137,11 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 	}
 }
 
-// The first rewind leaves the call canceled, and the second one goes back to before it.
+// The first rewind leaves the call canceled, and the second one goes back to before it. Only under old rules can
+// the run end before the answer.
 func TestReplyAfterARewindIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		w := newKioskIn(oldRules.registry(), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
 			_, check := kioskDo.Call(o, "check")
 			kioskAdd.Start(o, kioskBook.Key("a"), "slow").Cancel(o)
 			if _, err := kioskDo.Call(o, "mail"); check == nil {
@@ -148,25 +153,27 @@ func TestReplyAfterARewindIsKept(t *testing.T) {
 		w.ends("order", w.rewind(""), history.Failed, "")
 		time.Sleep(2 * time.Second) // of simulated time, until the steps so far have ended
 		w.breaks()
-		err := w.rewind("")
+		earlier := decide(history.RunAgain, kioskDo.Name())
+		earlier.Guard.From = kioskDo.Name()
+		err := w.Client().RewindWith(t.Context(), "order", earlier)
 		time.Sleep(2 * time.Second) // of simulated time, until the steps so far have ended
 		w.ends("order", err, history.Completed, "slow check")
 	})
 }
 
 func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
-	for mail, refused := range map[string]bool{"mail receipt-1": true, "mail": false} {
+	for mail, parks := range map[string]bool{"mail receipt-1": true, "mail": false} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			w := newKiosk(t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
 				receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
 				_, told := kioskDo.Call(o, strings.Replace(mail, "receipt-1", receipt, 1))
 				_, ship := kioskDo.Call(o, "ship "+receipt)
 				return errors.Join(pay, told, ship)
 			}, "ship receipt-1")
 			w.fails(kioskOrder, mail+" -pay")
-			if err := w.rewind(history.RedoUndone); refused {
-				w.refused(err, "has an output of")
-				w.ends("order", w.rewind(history.RedoUndone.AllowRepeats()), history.Completed, "mail receipt-2 ship receipt-2")
+			if err := w.rewind(history.RedoUndone); parks {
+				w.parks(err, "")
+				w.ends("order", w.decide(history.Ignore, kioskDo.Name()), history.Completed, "mail receipt-2 ship receipt-2")
 			} else {
 				w.ends("order", err, history.Completed, "ship receipt-2")
 			}
@@ -174,11 +181,10 @@ func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
 	}
 }
 
-// No search finds what the code has computed from an output.
-func TestRecommendedRedoRepeatsNoStepWithAComputedInput(t *testing.T) {
+func TestRedoRepeatsNoStepWithAComputedInput(t *testing.T) {
 	for _, failure := range []error{nil, errors.New("of the code itself")} {
 		bothWays(t, func(t *testing.T, start starter) {
-			w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			w := newKiosk(t, mayPark(start), func(o *reprise.Orchestration, s *reprise.Saga) error {
 				receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
 				_, told := kioskDo.Call(o, "mail "+strings.ToUpper(receipt))
 				if failure != nil && receipt == "receipt-1" {
@@ -188,33 +194,15 @@ func TestRecommendedRedoRepeatsNoStepWithAComputedInput(t *testing.T) {
 				return errors.Join(pay, told, ship)
 			}, "ship receipt-1")
 			w.fails(kioskOrder, "mail RECEIPT-1 -pay")
-			w.refused(w.rewind(history.RedoUndone), "has an output of")
-			w.ends("order", w.rewind(history.RedoUndone.AllowRepeats()), history.Completed, "mail RECEIPT-2 ship receipt-2")
-		})
-	}
-}
-
-func TestRecommendedRedoMindsReceiversAndMissingOutputs(t *testing.T) {
-	nudge := reprise.NewOperation[reprise.None, reprise.None](kioskBook, "nudge")
-	for broken, effects := range map[string]string{"ship": "pay -pay", "pay?": "ship -pay"} {
-		bothWays(t, func(t *testing.T, start starter) {
-			r := reprise.NewRegistry(reprise.Recommended())
-			reprise.Bind(r, nudge, func(_ *reprise.EntityContext, n *int, in reprise.None) (reprise.None, error) { *n++; return in, nil })
-			w := newKioskIn(r, t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
-				receipt, pay := reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
-				_, told := nudge.Call(o, kioskBook.Key("of-"+receipt), reprise.None{})
-				_, ship := kioskDo.Call(o, "ship")
-				return errors.Join(pay, told, ship)
-			}, broken)
-			w.fails(kioskOrder, effects)
-			w.refused(w.rewind(history.RedoUndone), "has an output of")
+			w.parks(w.rewind(history.RedoUndone), "")
+			w.ends("order", w.decide(history.Ignore, kioskDo.Name()), history.Completed, "mail RECEIPT-2 ship receipt-2")
 		})
 	}
 }
 
 func TestRedoRepeatsNoStepThatFollowedTheFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+		w := newKiosk(t, mayPark(startInNode), func(o *reprise.Orchestration, s *reprise.Saga) error {
 			_, ship := kioskDo.Call(o, "ship")
 			receipt, booked := reprise.Step(o, s, kioskNumber, kioskUndo, "book").Await(o)
 			_, paid := kioskDo.Call(o, "pay "+receipt)
@@ -222,21 +210,8 @@ func TestRedoRepeatsNoStepThatFollowedTheFailure(t *testing.T) {
 		}, "ship")
 		w.fails(kioskOrder, "pay receipt-1 -book")
 		w.breaks()
-		w.refused(w.rewind(history.RedoUndone), "has an output of")
-		w.ends("order", w.rewind(history.KeepUndone), history.Completed, "ship")
-	})
-}
-
-func TestRedoRefusesAnInputThatItCannotSearch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
-			receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
-			_, told := kioskDo.Call(o, strings.Repeat(" ", 5<<10)+"mail "+receipt)
-			_, ship := kioskDo.Call(o, "ship")
-			return errors.Join(pay, told, ship)
-		}, "ship")
-		w.fails(kioskOrder, "mail receipt-1 -pay")
-		w.refused(w.rewind(history.RedoUndone), "nobody can check")
+		w.parks(w.rewind(history.RedoUndone), "")
+		w.parks(w.decide(history.RunAgain, kioskDo.Name()), "ship")
 	})
 }
 
@@ -288,7 +263,7 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		var b graceBank
 		var mended atomic.Bool
-		r := reprise.NewRegistry(reprise.WithCodec(codec), reprise.RewindIgnoresTimestamps())
+		r := reprise.NewRegistry(reprise.WithCodec(codec))
 		reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) {
 			what := strings.Fields(in)[0]
 			if b.note(what + " " + reprise.Attempt(ctx).Key); what == "slow" && !mended.Load() {
@@ -325,29 +300,11 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second) // of simulated time, until the steps so far have ended
 		mended.Store(true)
-		rewound := h.Rewind(t.Context(), "")
+		rewound := c.RewindWith(t.Context(), h.ID(), decide(history.RunAgain, kioskNumber.Name(), kioskChild.Name(), kioskDo.Name()))
 		_, err = h.Result(t.Context())
 		if got := slices.Compact(b.read()); rewound != nil || err != nil || len(got) != 5 {
 			t.Errorf("got %q, want 5 effects; %v, %v", got, rewound, err)
 		}
-	})
-}
-
-func TestRewindRunsAStepForALaterTimeByDefault(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
-			_, shipped := kioskDo.Call(o, "ship")
-			_, billed := kioskDo.Call(o, fmt.Sprint("until", o.Now().Unix()))
-			return errors.Join(shipped, billed)
-		}, "ship")
-		nextMinute := func() string {
-			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute))) // of simulated time, so that the second is known
-			return fmt.Sprint("until", time.Now().Unix())
-		}
-		w.fails(kioskOrder, nextMinute())
-		w.breaks()
-		later := nextMinute()
-		w.ends("order", w.rewind(""), history.Completed, "ship "+later)
 	})
 }
 
@@ -365,7 +322,7 @@ func TestSagaReachesAllEarlyChildren(t *testing.T) {
 					if o.Now().Sub(began) > time.Minute {
 						return nil
 					}
-					s.Add("pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay", reprise.Local()); return err })
+					s.OnFailure(o, "pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay", reprise.Local()); return err })
 					_, err := kioskDo.Call(o, "pay")
 					for i := range children {
 						kioskChild.Start(o, "ship", reprise.ChildID(ship(i)))

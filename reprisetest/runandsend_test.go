@@ -94,7 +94,7 @@ func TestRunAndRaise(t *testing.T) {
 		putItem(t, c, "2", ">", client.ReplaceExisting())
 		wantBasket(t, putItem(t, c, "3", "b"), "1ab")
 
-		for _, opt := range []client.StartOption{inBasket, client.UseExisting(), client.ReplaceExisting(history.Failed)} {
+		for _, opt := range []client.StartOption{inBasket, client.StartOnce("b"), client.ReplaceExisting(history.Failed)} {
 			_, err := client.RunAndRaise(ctx, c, basketCode, "4", basketItem, "c", inBasket, opt)
 			wantKinds(t, err, client.ErrExists, client.ErrEnded)
 		}
@@ -274,7 +274,7 @@ func TestStartAndSend(t *testing.T) {
 			n.Crash()
 			wantBasket(t, h, long+":"+long+"efg")
 			for e, err := range h.History(ctx) {
-				if err != nil || e.HasNote() {
+				if err != nil || e.HasNote() && e.Body.Kind() != history.KindOrchestratorStarted {
 					t.Errorf("%s has a note; %v", history.Describe(e), err)
 				}
 			}

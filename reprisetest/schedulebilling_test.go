@@ -44,8 +44,8 @@ func newWeeklyBills(t *testing.T, day time.Duration, declines ...int) *weeklyBil
 	return &weeklyBills{t: t, day: day, declines: declines, begin: time.Unix((time.Now().Unix()/week+1)*week, 0)}
 }
 
-func (b *weeklyBills) code(edition int, release string, opts ...reprise.ScheduleOption) *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Edition(edition))
+func (b *weeklyBills) code(rules rules, release string) *reprise.Registry {
+	r := rules.registry()
 	reprise.Bind(r, lastBilled, func(ctx context.Context, _ reprise.None) (int, error) {
 		day, _, err := client.LastResult(ctx, client.From(ctx), "weekly", billWeek)
 		return day, err
@@ -71,8 +71,7 @@ func (b *weeklyBills) code(edition int, release string, opts ...reprise.Schedule
 		}
 		return billDays.Call(o, [2]int{last, int(time.Unix(at, 0).Sub(begin) / day)})
 	})
-	opts = append(opts, reprise.Every(7*day), reprise.InputTemplate("{{.Time.Unix}}"), func(s *schedule.Spec) { s.From = b.timeOf(1) })
-	reprise.Schedule(r, "weekly", billWeek, 0, opts...)
+	reprise.Schedule(r, "weekly", billWeek, 0, reprise.Every(7*day), reprise.InputTemplate("{{.Time.Unix}}"), func(s *schedule.Spec) { s.From = b.timeOf(1) })
 	return r
 }
 
@@ -122,11 +121,11 @@ func (b *weeklyBills) wantEachDayOnce(weeks int, releases ...string) {
 }
 
 func TestRetentionSparesTheLastResult(t *testing.T) {
-	for edition, opts := range map[int][]reprise.ScheduleOption{2: nil, 1: {reprise.KeepLastResult()}} {
+	for _, rules := range eachRules {
 		synctest.Test(t, func(t *testing.T) {
 			weeks := dose.Hunt(5, 52)
 			b := newWeeklyBills(t, 24*time.Hour, 3, weeks+1)
-			n := reprisetest.Start(t, b.code(edition, "1", opts...), reprisetest.Retention(7*b.day))
+			n := reprisetest.Start(t, b.code(rules, "1"))
 			b.c = n.Client()
 			first, second := b.after(1), b.after(2)
 			n.Crash()
@@ -141,7 +140,7 @@ func TestRetentionSparesTheLastResult(t *testing.T) {
 			last := b.after(weeks)
 			b.after(weeks + 1)
 			b.wantStored(last, true)
-			if edition == 2 {
+			if rules == newRules {
 				_, err := b.c.Purge(t.Context(), last)
 				b.must(err)
 			} else {
@@ -153,21 +152,11 @@ func TestRetentionSparesTheLastResult(t *testing.T) {
 	}
 }
 
-func TestRetentionSparesNothingInEdition1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newWeeklyBills(t, 24*time.Hour, 2)
-		b.c = reprisetest.Start(t, b.code(1, "1"), reprisetest.Retention(7*b.day)).Client()
-		first := b.after(1)
-		b.after(2)
-		b.wantStored(first, false)
-	})
-}
-
 func TestRepairsBillNoDayTwice(t *testing.T) {
-	for _, edition := range []int{0, 2} { // in edition 2, each fork has an objection of its own
+	for _, rules := range eachRules {
 		synctest.Test(t, func(t *testing.T) {
 			b, ctx := newWeeklyBills(t, time.Hour, 2), t.Context()
-			b.c = reprisetest.Start(t, b.code(edition, "1", reprise.KeepLastResult())).Client()
+			b.c = reprisetest.Start(t, b.code(rules, "1")).Client()
 			failed, last := b.after(2), b.after(3)
 			if dry, err := b.c.Preview(ctx, last, client.Change{Action: history.Restart}); err != nil || !strings.Contains(dry.Refusal, "holds the last result") {
 				t.Errorf("preview of a restart of the last result: %+v, %v", dry, err)
@@ -181,7 +170,7 @@ func TestRepairsBillNoDayTwice(t *testing.T) {
 			if dry, err := b.c.PreviewFork(ctx, failed, event, client.ForkOptions{}); err != nil || !slices.Contains(dry.Plan.Objections, history.ObjectionLaterRun) {
 				t.Errorf("preview of a fork of a billed week: %+v, %v", dry, err)
 			}
-			if _, err := b.c.Fork(ctx, failed, event, "fork"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {
+			if _, err := b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork"}); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {
 				t.Errorf("fork of a billed week: %v", err)
 			}
 			_, err = b.c.Restart(ctx, last, client.AsNew("copy"))
@@ -198,13 +187,13 @@ func TestYearOfWeeklyBilling(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	synctest.Test(t, func(t *testing.T) {
 		b, ctx := newWeeklyBills(t, 10*time.Second, 3, 11, 20, 21, 22, 31, 40), t.Context()
-		n := reprisetest.Start(t, b.code(2, "v1"), reprisetest.Plain(), reprisetest.Nodes(3), reprisetest.Retention(7*b.day))
+		n := reprisetest.Start(t, b.code(newRules, "v1"), reprisetest.Plain(), reprisetest.Nodes(3), reprisetest.Retention(7*b.day))
 		b.c = n.Client()
 		deploy := func(release string) (stop func()) {
 			ctx, cancel := context.WithCancel(ctx)
 			var running sync.WaitGroup
 			running.Go(func() {
-				err := worker.Run(ctx, b.c, b.code(2, release), worker.WithName(release), worker.WithProgram(release), worker.WithLogger(slog.New(slog.DiscardHandler)))
+				err := worker.Run(ctx, b.c, b.code(newRules, release), worker.WithName(release), worker.WithProgram(release), worker.WithLogger(slog.New(slog.DiscardHandler)))
 				if err != nil {
 					t.Errorf("worker %s: %v", release, err)
 				}

@@ -17,7 +17,7 @@ func TestSchedulesSignalEntities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		savings := reprise.NewEntity[int]("savings")
 		save := reprise.NewOperation[int, reprise.None](savings, "save")
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, save, func(_ *reprise.EntityContext, balance *int, cents int) (reprise.None, error) {
 			*balance += cents
 			return reprise.None{}, nil
@@ -43,7 +43,7 @@ var hourly = reprise.NewOrchestrator[int, reprise.None]("hourly")
 
 // startHourly starts a node at midnight, with a schedule whose runs each take the given time.
 func startHourly(t *testing.T, takes time.Duration, policy reprise.ScheduleOption) *reprisetest.Node {
-	r := reprise.NewRegistry(reprise.Edition(2))
+	r := reprise.NewRegistry()
 	reprise.Bind(r, hourly, func(o *reprise.Orchestration, _ int) (reprise.None, error) { return reprise.None{}, o.Sleep(takes) })
 	reprise.Schedule(r, "hourly", hourly, 0, reprise.Every(time.Hour), reprise.InputTemplate("{{.Time.Hour}}"), policy)
 	return reprisetest.Start(t, r)

@@ -21,7 +21,7 @@ import (
 
 func TestLastResultDoesNotListABackfill(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		r, ctx, begin := reprise.NewRegistry(reprise.Edition(2)), t.Context(), time.Now().Truncate(time.Hour)
+		r, ctx, begin := reprise.NewRegistry(), t.Context(), time.Now().Truncate(time.Hour)
 		reprise.Bind(r, payroll, func(_ *reprise.Orchestration, at int) (int, error) { return at, nil })
 		reprise.Schedule(r, "pay", payroll, 0, reprise.Every(time.Hour), reprise.InputTemplate("{{.Time.Unix}}"))
 		var calls atomic.Int32
@@ -72,7 +72,7 @@ func TestLastResultDoesNotListABackfill(t *testing.T) {
 
 func TestReadersGetNoSeedOfASchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, c, id := t.Context(), startPayrolls(t, 2).Client(), schedule.EntityID("pay")
+		ctx, c, id := t.Context(), startPayrolls(t, newRules).Client(), schedule.EntityID("pay")
 		check := func(way string, state history.Payload, err error) {
 			var s schedule.State
 			if err = errors.Join(err, json.Unmarshal(state, &s)); err != nil || s.Seed != "" || !s.Exists() {

@@ -30,9 +30,9 @@ type payrolls struct {
 	failed history.InstanceID
 }
 
-func startPayrolls(t *testing.T, edition int, opts ...reprise.ScheduleOption) payrolls {
+func startPayrolls(t *testing.T, rules rules, opts ...reprise.ScheduleOption) payrolls {
 	var repaired atomic.Bool
-	r := reprise.NewRegistry(reprise.Edition(edition))
+	r := rules.registry()
 	reprise.Bind(r, openPayroll, func(_ context.Context, hour int) (int, error) {
 		if !repaired.Swap(true) {
 			return 0, reprise.NonRetryable(errors.New("the bank is closed"))
@@ -95,7 +95,7 @@ func TestNextTimeMeetsAReopenedRun(t *testing.T) {
 		for _, way := range waysToReopen {
 			t.Run(string(policy)+"/"+way, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					p := startPayrolls(t, 2, reprise.IfRunning(policy))
+					p := startPayrolls(t, newRules, reprise.IfRunning(policy))
 					p.at(1, 48)
 					if err := p.reopen(way); err != nil {
 						t.Fatal(err)
@@ -125,7 +125,7 @@ func TestNextTimeMeetsAReopenedRun(t *testing.T) {
 func TestReopeningMeetsTheNextRun(t *testing.T) {
 	for _, policy := range []schedule.Overlap{schedule.Skip, schedule.Queue, schedule.Cancel} {
 		synctest.Test(t, func(t *testing.T) {
-			p := startPayrolls(t, 2, reprise.IfRunning(policy))
+			p := startPayrolls(t, newRules, reprise.IfRunning(policy))
 			ctx, c, next := t.Context(), p.Client(), string(p.at(2, 5).Running[0].Instance)
 			for _, way := range waysToReopen {
 				if err := p.reopen(way); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), next) {
@@ -160,15 +160,20 @@ func TestReopeningMeetsTheNextRun(t *testing.T) {
 	}
 }
 
-func TestReopeningInEdition1(t *testing.T) {
+func TestReopeningUnderOldRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := startPayrolls(t, 1)
+		p := startPayrolls(t, oldRules)
 		p.at(2, 5)
-		if rewind, copied := p.reopen("rewind"), p.reopen("copy"); !errors.Is(rewind, client.ErrRefused) || copied != nil {
-			t.Errorf("beside the next run, a rewind gives %v, and a copy %v", rewind, copied)
+		for _, way := range waysToReopen {
+			if err := p.reopen(way); !errors.Is(err, client.ErrRefused) {
+				t.Errorf("%s beside the next run: %v", way, err)
+			}
 		}
 		p.at(2, 50)
-		if err := p.reopen("rewind"); err != nil || p.at(3, 5).Waiting != 1 {
+		if err := p.reopen("rewind"); !errors.Is(err, client.ErrRefused) {
+			t.Errorf("a rewind after the next run: %v", err)
+		}
+		if err := p.reopen("restart"); err != nil || p.at(3, 5).Waiting != 1 {
 			t.Errorf("%v, %+v", err, p.at(3, 6))
 		}
 	})
@@ -178,7 +183,7 @@ func TestRepairOfAnOldRunCorrectsTheCounts(t *testing.T) {
 	for way, want := range map[string][2]int64{"rewind": {12, 0}, "restart": {12, 0}, "copy": {13, 1}} {
 		t.Run(way, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := startPayrolls(t, 2, reprise.IfRunning(schedule.Allow))
+				p := startPayrolls(t, newRules, reprise.IfRunning(schedule.Allow))
 				p.at(12, 25)
 				if err := p.reopen(way); err != nil {
 					t.Fatal(err)

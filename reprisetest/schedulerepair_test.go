@@ -22,10 +22,10 @@ var payslips = reprise.NewOrchestrator[int, int]("payroll.slips")
 var failedPayroll = client.Filter{Name: payroll.Name(), Status: []history.Status{history.Failed}}
 
 // failedPayrolls returns at 4:01. Three runs have failed in a child, and the fourth takes its time.
-func failedPayrolls(t *testing.T, edition int, takes time.Duration) (_ payrolls, paid *atomic.Int32) {
+func failedPayrolls(t *testing.T, rules rules, takes time.Duration) (_ payrolls, paid *atomic.Int32) {
 	paid = new(atomic.Int32)
 	var last atomic.Int64
-	r := reprise.NewRegistry(reprise.Edition(edition))
+	r := rules.registry()
 	reprise.Bind(r, openPayroll, func(_ context.Context, hour int) (int, error) {
 		now := time.Now()
 		if now.Hour() < 4 {
@@ -51,20 +51,20 @@ func failedPayrolls(t *testing.T, edition int, takes time.Duration) (_ payrolls,
 
 func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 	for name, c := range map[string]struct {
-		edition int
-		takes   time.Duration
-		only    string
-		change  client.Change
-		done    int64
+		rules  rules
+		takes  time.Duration
+		only   string
+		change client.Change
+		done   int64
 	}{
-		"rewind":       {1, 2 * time.Minute, "", client.Change{Action: history.Rewind}, 3},
-		"with repeats": {2, 2 * time.Minute, "", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()}, 3},
-		"overtaken":    {2, 2 * time.Minute, "", client.Change{Action: history.Rewind}, 0},
-		"slow restart": {2, 35 * time.Minute, "payroll", client.Change{Action: history.Restart}, 3},
+		"old rules":    {oldRules, 2 * time.Minute, "", client.Change{Action: history.Rewind}, 0},
+		"with repeats": {newRules, 2 * time.Minute, "", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()}, 3},
+		"overtaken":    {newRules, 2 * time.Minute, "", client.Change{Action: history.Rewind}, 0},
+		"slow restart": {newRules, 35 * time.Minute, "payroll", client.Change{Action: history.Restart}, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p, paid := failedPayrolls(t, c.edition, c.takes)
+				p, paid := failedPayrolls(t, c.rules, c.takes)
 				id, _, err := p.Client().StartJob(t.Context(), client.Filter{Name: c.only, Status: []history.Status{history.Failed}}, c.change)
 				if err != nil {
 					t.Fatal(err)
@@ -83,7 +83,7 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 
 func TestJobSkipsARunThatWasRepairedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, paid := failedPayrolls(t, 1, 2*time.Minute)
+		p, paid := failedPayrolls(t, newRules, 2*time.Minute)
 		var ids []string
 		for range 2 {
 			id, _, err := p.Client().StartJob(t.Context(), failedPayroll, client.Change{Action: history.Restart})
@@ -138,7 +138,7 @@ func TestHeldRunsDoNotStopTheRestOfAJob(t *testing.T) {
 
 func TestChildOfAScheduledRunIsNotRewoundAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, _ := failedPayrolls(t, 2, 2*time.Minute)
+		p, _ := failedPayrolls(t, newRules, 2*time.Minute)
 		ctx, c := t.Context(), p.Client()
 		var child history.InstanceID
 		for in, err := range c.List(ctx, client.Filter{Name: payslips.Name(), Status: []history.Status{history.Failed}}) {

@@ -18,7 +18,7 @@ import (
 func TestScheduleNeedsItsVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		code := func(versions ...string) *reprise.Registry {
-			r := reprise.NewRegistry(reprise.Edition(2))
+			r := reprise.NewRegistry()
 			for _, v := range versions {
 				reprise.Bind(r, payroll.Version(v), func(_ *reprise.Orchestration, hour int) (int, error) { return hour, nil })
 			}

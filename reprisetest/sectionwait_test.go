@@ -33,7 +33,7 @@ func TestUndoThatWaitsForASectionDropsNoField(t *testing.T) {
 	type withFee struct{ Amount, Fee int }
 	synctest.Test(t, func(t *testing.T) {
 		var deployed atomic.Bool
-		r, _ := marina(2, func(o *reprise.Orchestration, _ int) error {
+		r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) error {
 			//reprisevet:ignore it stands for a deployment
 			if deployed.Load() {
 				return saleBesideSection(o, struct{ Amount int }{10})

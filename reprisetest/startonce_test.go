@@ -19,7 +19,7 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 	place, refund := reprise.NewOrchestrator[int, int]("place"), reprise.NewOrchestrator[int, int]("refund")
 	amount, change := reprise.NewEvent[int]("amount"), reprise.NewUpdate[int, int]("change")
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		reprise.Bind(r, place, func(o *reprise.Orchestration, _ int) (int, error) { return amount.Await(o) })
 		reprise.Bind(r, refund, func(*reprise.Orchestration, int) (int, error) { return -1, nil })
 		node := reprisetest.Start(t, r)
@@ -56,9 +56,6 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 		if got, err := client.Execute(ctx, c, place.Version("2"), 3, once); got != 7 || err != nil {
 			t.Errorf("the same order again: %d, %v", got, err)
 		}
-		if got, err := client.Execute(ctx, c, refund, 0, client.WithID("o1"), client.UseExisting()); got != 7 || err != nil {
-			t.Errorf("with UseExisting: %d, %v", got, err)
-		}
 		if steps := node.Steps(); !slices.Equal(steps, []string{"place"}) {
 			t.Errorf("%q have run", steps)
 		}
@@ -72,7 +69,7 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
 	chat, other, said := reprise.NewOrchestrator[int, int]("chat"), reprise.NewOrchestrator[int, int]("other"), reprise.NewEvent[int]("said")
 	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Edition(2))
+		r := reprise.NewRegistry()
 		for _, d := range []reprise.Orchestrator[int, int]{chat, other} {
 			reprise.Bind(r, d, func(o *reprise.Orchestration, _ int) (int, error) { return 0, o.Sleep(time.Minute) })
 		}

@@ -216,7 +216,7 @@ func TestRewindAfterARepair(t *testing.T) {
 			t.Fatalf("before the repair: %v", err)
 		}
 		repaired.Store(true)
-		if err := c.Rewind(t.Context(), "e", "repaired"); err != nil {
+		if err := c.RewindWith(t.Context(), "e", decide(history.RunAgain, chore.Name())); err != nil {
 			t.Fatal(err)
 		}
 		wantResult(t, h, "01")
@@ -236,7 +236,7 @@ func TestForkGoesItsOwnWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		fillCart(t, c, "milk")
-		if _, err := c.Fork(t.Context(), "e", int(in.HistoryEvents), "fork"); err != nil { // the step with the milk
+		if _, err := c.ForkWith(t.Context(), "e", int(in.HistoryEvents), forkAs("fork")); err != nil { // the step with the milk
 			t.Fatal(err)
 		}
 		checkOut(t, c, "fork", "there", "there: paid 1")

@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/oldruns"
+	"github.com/reprise-run/reprise/reprisetest"
 )
 
 func TestUndoWaitsForFunctionsBelowAChild(t *testing.T) {
@@ -25,13 +27,14 @@ func TestUndoWaitsForFunctionsBelowAChild(t *testing.T) {
 		"canceled":              {"...", nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
 				var b graceBank
-				r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+				r := b.registry(rules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 					saga := reprise.Saga{Grace: c.grace}
 					defer saga.Compensate(o, &err)
-					return reprise.Step(o, &saga, nested, graceRefund, in).Await(o)
-				})
+					_, err = reprise.Step(o, &saga, nested, graceRefund, in).Await(o)
+					return 0, errors.Join(err, errors.New("sold out"))
+				}, localGrace)
 				reprise.Bind(r, nested, func(o *reprise.Orchestration, levels string) (int, error) {
 					if len(levels) > 1 {
 						return nested.Call(o, levels[1:])
@@ -62,14 +65,14 @@ func TestErrNotBegunDoesNotSpreadToOtherSteps(t *testing.T) {
 			runs := graceCharge.Start(o, "slow")
 			_, err := graceCharge.Call(o, "ok", nowhere, reprise.ScheduleToStart(time.Second))
 			o.Cancel(err)
-			reprise.AwaitEnd(o, 0, runs)
+			oldruns.AwaitEnd(o, 0, runs)
 			return runs.Await(o)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
 				var b graceBank
-				r := b.registry(func(o *reprise.Orchestration, _ string) (int, error) {
+				r := b.registry(rules, func(o *reprise.Orchestration, _ string) (int, error) {
 					_, err := code(o)
 					if errors.Is(err, reprise.ErrNotBegun) || !errors.Is(err, reprise.ErrTimeout) {
 						return 0, err
@@ -80,7 +83,7 @@ func TestErrNotBegunDoesNotSpreadToOtherSteps(t *testing.T) {
 					_, _ = graceCharge.Call(o, in)
 					return 0, o.Within(time.Second, func(o *reprise.Orchestration) error {
 						waits := graceCharge.Start(o, in, nowhere)
-						reprise.AwaitEnd(o, 0, waits)
+						oldruns.AwaitEnd(o, 0, waits)
 						_, err := waits.Await(o)
 						return err
 					})
@@ -110,18 +113,19 @@ func TestUndoWaitsHoweverAChildEnds(t *testing.T) {
 		"local terminated", "grandchild terminated", "running terminated", "paused terminated",
 	} {
 		t.Run(story, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
 				var b graceBank
-				r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+				r := b.registry(rules, func(o *reprise.Orchestration, in string) (_ int, err error) {
 					saga := reprise.Saga{Grace: 6 * time.Second}
 					defer saga.Compensate(o, &err)
 					_, err = reprise.Step(o, &saga, child.With(reprise.ChildID("child")), graceRefund, in).Await(o)
 					return 0, errors.Join(err, errors.New("sold out"))
-				})
+				}, localGrace)
 				reprise.Bind(r, child, func(o *reprise.Orchestration, story string) (int, error) {
 					left, end, _ := strings.Cut(story, " ")
 					switch leaves[left](o); end {
 					case "panics":
+						_ = o.Sleep(time.Millisecond) // a turn that parks is not recorded
 						panic("the bug")
 					case "continues":
 						return 0, child.ContinueAsNew(o, "nothing succeeds")
@@ -130,11 +134,15 @@ func TestUndoWaitsHoweverAChildEnds(t *testing.T) {
 					}
 					return 0, nil
 				})
-				c := start(t, r).Client()
+				c := start(t, r, reprisetest.MayPark()).Client()
 				h, err := client.Run(t.Context(), c, graceOrder, story)
 				if err == nil && strings.HasSuffix(story, "terminated") {
 					time.Sleep(2 * time.Second) // into the charge
 					err = c.Terminate(t.Context(), "child", nil)
+				}
+				if err == nil && strings.HasSuffix(story, "panics") {
+					eventually(t, "the child is parked", func() bool { in, _ := c.Status(t.Context(), "child"); return in.Parked != "" })
+					err = c.LetFail(t.Context(), "child")
 				}
 				if err != nil {
 					t.Fatal(err)

@@ -42,7 +42,7 @@ func TestItemsAfterTheTokenOutliveItsCompletion(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		const items = 100
 		tokens := make(chan string, 1)
-		c := start(t, recommended(speaker(func(ctx context.Context) error {
+		c := start(t, speaker(func(ctx context.Context) error {
 			token, began := reprise.Attempt(ctx).Token(), time.Now()
 			for range items {
 				if err := spoken.Write(ctx, "a"); err != nil {
@@ -55,7 +55,7 @@ func TestItemsAfterTheTokenOutliveItsCompletion(t *testing.T) {
 			tokens <- token
 			<-ctx.Done()
 			return reprise.ErrPending
-		}))).Client()
+		})).Client()
 		completed := make(chan error, 1)
 		go func() { completed <- c.CompleteActivity(t.Context(), <-tokens, nil) }()
 		if _, left, err := listen(t, c); len(left) != items+len("()") || err != nil {
@@ -67,35 +67,19 @@ func TestItemsAfterTheTokenOutliveItsCompletion(t *testing.T) {
 	})
 }
 
-func recommended(r *reprise.Registry) *reprise.Registry { reprise.Recommended()(r); return r }
-
-// A program of release 0.4 may take its token first, and flush whenever it likes.
-func TestOnlyRecommendedWritesAfterTheTokenWait(t *testing.T) {
-	for _, c := range []struct {
-		name        string
-		recommended bool
-		before      func(context.Context) error
-	}{
-		{"flush", true, reprise.FlushStreams},
-		{"token", false, func(ctx context.Context) error { reprise.Attempt(ctx).Token(); return nil }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				r := speaker(func(ctx context.Context) error {
-					err := errors.Join(c.before(ctx), spoken.Write(ctx, "a"))
-					stopped, stop := context.WithCancel(ctx)
-					defer stop()
-					return errors.Join(err, spoken.Write(endsInAWait{stopped, stop}, "b"))
-				})
-				if c.recommended {
-					r = recommended(r)
-				}
-				if _, left, err := listen(t, startInNode(t, r).Client()); left != "(ab)" || err != nil {
-					t.Errorf("%q is left, want (ab); %v", left, err)
-				}
-			})
+// Only a token makes the later writes wait for their commit.
+func TestWritesAfterAFlushDoNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := speaker(func(ctx context.Context) error {
+			err := errors.Join(reprise.FlushStreams(ctx), spoken.Write(ctx, "a"))
+			stopped, stop := context.WithCancel(ctx)
+			defer stop()
+			return errors.Join(err, spoken.Write(endsInAWait{stopped, stop}, "b"))
 		})
-	}
+		if _, left, err := listen(t, startInNode(t, r).Client()); left != "(ab)" || err != nil {
+			t.Errorf("%q is left, want (ab); %v", left, err)
+		}
+	})
 }
 
 // endsInAWait is a context that is canceled as soon as somebody waits with it.

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// The cluster ends the run without its code. A rewind lets the saga end whole or undone, and pays once.
+// Under old rules, the cluster ends the run without its code. A rewind lets the saga end whole or undone, and pays once.
 func TestRewindEndsASagaThatHasOverfilledItsStreams(t *testing.T) {
 	address := reprise.NewEvent[string]("address")
 	for name, c := range map[string]struct {
@@ -33,7 +33,7 @@ func TestRewindEndsASagaThatHasOverfilledItsStreams(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var streams atomic.Int32 // a change stands for a deployment
 				streams.Store(history.MaxStreams + 1)
-				w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
+				w := newKioskIn(oldRules.registry(), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
 					_, err := reprise.Step(o, s, kioskDo.With(c.options...), kioskUndo, "pay").Await(o)
 					if c.waits && err == nil {
 						_, err = reprise.WithTimeout(o, time.Hour, address.Receive(o))

@@ -54,23 +54,23 @@ func TestItemsAreFinalOnlyIfTheCodeGetsTheResult(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		code func(*reprise.Orchestration, speech) error
-		want string
+		code      func(*reprise.Orchestration, speech) error
+		want, old string // under old rules, the code does not wait for a canceled call
 	}{
-		"in time":    {within(3 * time.Second), "slow."},
-		"too late":   {within(time.Second), "fallback."},
-		"ended":      {func(o *reprise.Orchestration, _ speech) error { return o.Sleep(time.Second) }, ""},
-		"terminated": {within(time.Hour), ""},
+		"in time":    {within(3 * time.Second), "slow.", "slow."},
+		"too late":   {within(time.Second), "slow.", "fallback."},
+		"ended":      {func(o *reprise.Orchestration, _ speech) error { return o.Sleep(time.Second) }, "slow.", ""},
+		"terminated": {within(time.Hour), "", ""},
 		"canceled after a look": {func(o *reprise.Orchestration, f speech) error {
 			slept := o.Sleep(time.Second)
 			_, _, err := reprise.NewEvent[int]("none").TryReceive(o)
 			f.Cancel(o)
 			return errors.Join(slept, err, o.Sleep(time.Second))
-		}, ""},
+		}, "slow.", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) {
-				r, ctx := reprise.NewRegistry(), t.Context()
+			underEachRules(t, func(t *testing.T, start starter, rules rules) {
+				r, ctx := rules.registry(), t.Context()
 				reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error {
 					time.Sleep(1500 * time.Millisecond) // simulated
 					return sayAll(ctx, spoken, "slow.")
@@ -86,18 +86,23 @@ func TestItemsAreFinalOnlyIfTheCodeGetsTheResult(t *testing.T) {
 				} else {
 					succeeds(t, s.Client().Resume(ctx, "talk", ""))
 				}
-				wantSpoken(t, s.Client(), c.want)
+				want := c.want
+				if rules == oldRules {
+					want = c.old
+				}
+				wantSpoken(t, s.Client(), want)
 			})
 		})
 	}
 }
 
-// The code fails before it reaches a result. It then fails once more, so that a second rewind returns that result, too.
+// Under old rules, the code fails before it reaches a result. It then fails once more, so that a second rewind returns
+// that result, too.
 func TestRewindAppendsRetractedItemsOnce(t *testing.T) {
 	for _, size := range []int{1, 250 << 10} {
 		bothWays(t, func(t *testing.T, start starter) {
 			const items = 17
-			r, ctx := reprise.NewRegistry(), t.Context()
+			r, ctx := oldRules.registry(), t.Context()
 			sibling := bindFailsOnce(r)
 			var runs atomic.Int32
 			reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) (err error) {
@@ -110,7 +115,7 @@ func TestRewindAppendsRetractedItemsOnce(t *testing.T) {
 			}))
 			reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
 				speech, other := speak.Start(o, in), sibling.Start(o, in)
-				reprise.Select(o, speech, other)
+				_, _ = reprise.Race(o, speech, other) // the run fails in any case
 				return errStutter
 			}))
 			c := start(t, r).Client()
@@ -183,7 +188,7 @@ func TestProgressFindsAnActivityThatIsStartedAgain(t *testing.T) {
 			}
 			err = errors.Join(err, sayAll(ctx, spoken.KeepAtHeartbeats(), "012"), reprise.Heartbeat(ctx, 3))
 			<-ctx.Done()
-			return err
+			return errors.Join(err, ctx.Err())
 		}))
 		reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
 			_, err := sibling.Call(o, in)
@@ -197,7 +202,7 @@ func TestProgressFindsAnActivityThatIsStartedAgain(t *testing.T) {
 		if _, left, err := listen(t, c); left != "012" || err == nil {
 			t.Fatalf("got %q, %v", left, err)
 		}
-		succeeds(t, c.Rewind(t.Context(), "talk", ""))
+		succeeds(t, c.RewindWith(t.Context(), "talk", decide(history.RunAgain, sibling.Name(), speak.Name())))
 		wantSpoken(t, c, "012345")
 	})
 }
@@ -226,10 +231,11 @@ func TestProgressWithoutKeptItemsEndsWithItsActivity(t *testing.T) {
 	})
 }
 
-// The first execution continues as new before it reaches a result. The second one gets its own, and never ends.
+// Under old rules, the first execution continues as new before it reaches a result. The second one gets its own, and
+// never ends.
 func TestFinalItemsReachReadersOfAnOpenRun(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		r, ctx := reprise.NewRegistry(), t.Context()
+	underEachRules(t, func(t *testing.T, start starter, rules rules) {
+		r, ctx := rules.registry(), t.Context()
 		say, rounds := reprise.NewActivity[string, reprise.None]("say"), reprise.NewOrchestrator[string, reprise.None]("rounds")
 		reprise.Bind(r, say, reprise.NoOutput(func(ctx context.Context, text string) error {
 			defer time.Sleep(1500 * time.Millisecond) // simulated
@@ -252,11 +258,17 @@ func TestFinalItemsReachReadersOfAnOpenRun(t *testing.T) {
 		succeeds(t, c.Resume(ctx, "talk", ""))
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
+		want := []string{"old", "new"}
+		if rules == oldRules {
+			want = want[1:]
+		}
 		for item, err := range client.Read(ctx, c, "talk", spoken, client.FinalOnly()) {
-			if item.Value != "new" || err != nil {
-				t.Errorf("got %q, %v", item.Value, err)
+			if item.Value != want[0] || err != nil {
+				t.Errorf("got %q, %v; want %q", item.Value, err, want[0])
 			}
-			return
+			if want = want[1:]; len(want) == 0 {
+				return
+			}
 		}
 		t.Error("the stream has ended")
 	})

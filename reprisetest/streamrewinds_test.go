@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // bindFailsOnce binds an activity that takes a simulated second, and fails until a rewind repeats it.
@@ -61,7 +62,7 @@ func TestKeptResultKeepsItsItems(t *testing.T) {
 		if _, _, err := listen(t, c); err == nil {
 			t.Fatal("the orchestration has not failed")
 		}
-		if err := c.Rewind(t.Context(), "talk", "repaired"); err != nil {
+		if err := c.RewindWith(t.Context(), "talk", decide(history.Ignore, linger.Name())); err != nil {
 			t.Fatal(err)
 		}
 		left := ""

@@ -35,7 +35,7 @@ func TestHostDeliversTheOutcomeOfACanceledActivity(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var book graceBank
-				r := reprise.NewRegistry(reprise.Edition(2))
+				r := reprise.NewRegistry()
 				reprise.Bind(r, graceRefund, func(context.Context, string) (int, error) { return 0, nil })
 				reprise.Bind(r, graceCharge, func(ctx context.Context, _ string) (int, error) {
 					<-ctx.Done()
@@ -94,7 +94,7 @@ func TestRewindAfterACanceledSibling(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var failed atomic.Bool
 				var calls atomic.Int32
-				r := reprise.NewRegistry(reprise.Edition(2))
+				r := reprise.NewRegistry()
 				reprise.Bind(r, graceRefund, func(context.Context, string) (int, error) {
 					if time.Sleep(time.Second); !failed.Swap(true) {
 						return 0, reprise.NonRetryable(errors.New("broken"))

@@ -24,8 +24,8 @@ var (
 )
 
 // marina counts the boats that are rented. Boat 0 is refused, and hailing one never ends.
-func marina(edition int, trip func(*reprise.Orchestration, int) error) (*reprise.Registry, *atomic.Int32) {
-	r, rented := reprise.NewRegistry(reprise.Edition(edition)), new(atomic.Int32)
+func marina(rules rules, trip func(*reprise.Orchestration, int) error) (*reprise.Registry, *atomic.Int32) {
+	r, rented := rules.registry(), new(atomic.Int32)
 	var keys sync.Map
 	reprise.Bind(r, rentBoat, reprise.NoOutput(func(ctx context.Context, boat int) error {
 		if boat == 0 {
@@ -86,7 +86,7 @@ func wantListedToCheck(t *testing.T, c *client.Client, want int, inOverview bool
 }
 
 func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
-	r, _ := marina(2, func(o *reprise.Orchestration, hails int) error {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, hails int) error {
 		for range hails {
 			if _, err := reprise.WithTimeout(o, time.Second, hailBoat.Start(o, 1)); !errors.Is(err, reprise.ErrTimeout) {
 				return err
@@ -132,7 +132,7 @@ func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
 func TestStepsToCheckOutliveTheReplacementOfAChild(t *testing.T) {
 	const parent, hails, sleeps, returns = 0, 1, 2, 3
 	jetty := reprise.NewQueue("jetty", reprise.PerKey(1), reprise.RefuseWhenFull())
-	r, _ := marina(2, func(o *reprise.Orchestration, does int) error {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, does int) error {
 		switch does {
 		case hails:
 			_, err := reprise.WithTimeout(o, time.Second, hailBoat.Start(o, 1))
@@ -183,16 +183,16 @@ func overfillStreams(o *reprise.Orchestration) (err error) {
 	return err
 }
 
-// Edition 2 undoes the step, and the earlier ones name it. A rewind with repaired code completes the run.
+// Today's rules undo the step, and the old ones name it. A rewind with repaired code completes the run.
 func TestSagaWithOneStreamTooMany(t *testing.T) {
 	for _, c := range []struct {
-		edition int
-		then    string
-	}{{2, "waits"}, {2, "returns"}, {2, "continues"}, {2, "local"}, {0, "waits"}, {1, "local"}} {
-		t.Run(fmt.Sprint(c.edition, c.then), func(t *testing.T) {
+		rules rules
+		then  string
+	}{{newRules, "waits"}, {newRules, "returns"}, {newRules, "continues"}, {newRules, "local"}, {oldRules, "waits"}, {oldRules, "local"}} {
+		t.Run(fmt.Sprint(c.rules, "/", c.then), func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var repaired atomic.Bool
-				r, rented := marina(c.edition, func(o *reprise.Orchestration, boat int) (err error) {
+				r, rented := marina(c.rules, func(o *reprise.Orchestration, boat int) (err error) {
 					var saga reprise.Saga
 					defer saga.Compensate(o, &err)
 					rent := rentBoat.With()
@@ -217,15 +217,15 @@ func TestSagaWithOneStreamTooMany(t *testing.T) {
 				cl := start(t, r).Client()
 				err := sail(t, cl, 1)
 				want, undone := `activity "boat.rent" may not have been undone`, history.Undone("")
-				if c.edition == 2 {
+				if c.rules == newRules {
 					want, undone = "", "redo"
 				}
-				if c.edition == 2 && c.then == "local" { // the last turn is repeated, as after a crash
+				if c.rules == newRules && c.then == "local" { // the last turn is repeated, as after a crash
 					want = `the outcome of activity "boat.rent" is unknown`
 				}
 				named := stepsAtEnd(t, cl)
 				if !errors.Is(err, reprise.ErrStreamFull) || errors.Is(err, reprise.ErrCanceled) || !strings.Contains(err.Error(), want) ||
-					history.DescribeSteps(named) != want || (rented.Load() == 0) != (c.edition == 2) {
+					history.DescribeSteps(named) != want || (rented.Load() == 0) != (c.rules == newRules) {
 					t.Fatalf("%d boats are rented, and %v named: %v", rented.Load(), named, err)
 				}
 				if repaired.Store(true); c.then == "local" || c.then == "continues" {
@@ -244,10 +244,10 @@ func TestSagaWithOneStreamTooMany(t *testing.T) {
 
 func TestSagaUndoesStepWithFullStream(t *testing.T) {
 	chatty := reprise.NewActivity[int, reprise.None]("boat.chatty")
-	for edition := range 3 {
+	for _, rules := range eachRules {
 		for _, step := range []reprise.Doer[int, reprise.None]{boatTrip, chatty} {
 			bothWays(t, func(t *testing.T, start starter) {
-				r, rented := marina(edition, func(o *reprise.Orchestration, depth int) (err error) {
+				r, rented := marina(rules, func(o *reprise.Orchestration, depth int) (err error) {
 					if depth > 0 {
 						return overfillStreams(o)
 					}
@@ -266,7 +266,7 @@ func TestSagaUndoesStepWithFullStream(t *testing.T) {
 					return err
 				}))
 				if err := sail(t, start(t, r).Client(), 0); !errors.Is(err, reprise.ErrStreamFull) || rented.Load() != -1 {
-					t.Errorf("edition %d has undone %T %d times: %v", edition, step, -rented.Load(), err)
+					t.Errorf("the %s have undone %T %d times: %v", rules, step, -rented.Load(), err)
 				}
 			})
 		}
@@ -274,7 +274,7 @@ func TestSagaUndoesStepWithFullStream(t *testing.T) {
 }
 
 func TestAnUndoneLoserIsNotNamed(t *testing.T) {
-	r, rented := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+	r, rented := marina(newRules, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
 		boats := []reprise.Future[reprise.None]{reprise.Step(o, &saga, rentBoat, returnBoat, 1), reprise.Step(o, &saga, rentBoat, returnBoat, 2)}
@@ -297,7 +297,7 @@ func TestAnUndoneLoserIsNotNamed(t *testing.T) {
 
 func TestAnUndoThatOutlastsACancellationIsNotNamed(t *testing.T) {
 	slowReturn := reprise.NewActivity[int, reprise.None]("boat.return-slowly")
-	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
 		reprise.Step(o, &saga, rentBoat, returnBoat, 1)
@@ -327,10 +327,11 @@ func TestAnUndoThatOutlastsACancellationIsNotNamed(t *testing.T) {
 
 func TestACanceledRunFailsWithItsCleanup(t *testing.T) {
 	for _, c := range []struct {
-		edition, boat int // boat 0 cannot be rented
-		want          history.Status
-	}{{2, 0, history.Failed}, {2, 1, history.Canceled}, {1, 0, history.Canceled}} {
-		r, _ := marina(c.edition, func(o *reprise.Orchestration, boat int) error {
+		rules rules
+		boat  int // boat 0 cannot be rented
+		want  history.Status
+	}{{newRules, 0, history.Failed}, {newRules, 1, history.Canceled}, {oldRules, 0, history.Canceled}} {
+		r, _ := marina(c.rules, func(o *reprise.Orchestration, boat int) error {
 			o.Cancel(nil)
 			return errors.Join(o.Canceled(), o.Shielded(func(o *reprise.Orchestration) error {
 				_, err := rentBoat.Call(o, boat)
@@ -348,7 +349,7 @@ func TestACanceledRunFailsWithItsCleanup(t *testing.T) {
 }
 
 func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
-	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
 		saga.OnFailure(o, "the deposit", func(*reprise.Orchestration) error { return nil })
@@ -370,10 +371,10 @@ func TestTerminationNamesAnUndoWithoutAStep(t *testing.T) {
 }
 
 func TestTerminationNamesTheStepsThatStay(t *testing.T) {
-	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) (err error) {
 		var saga reprise.Saga
 		defer saga.Compensate(o, &err)
-		saga.Add("the deposit", func(*reprise.Orchestration) error { return nil })
+		saga.OnFailure(o, "the deposit", func(*reprise.Orchestration) error { return nil })
 		for boat := range 3 { // the first fails, and the second is undone
 			step := reprise.Step(o, &saga, rentBoat, returnBoat, boat)
 			if _, err := step.Await(o); err == nil && boat == 1 {
@@ -401,7 +402,7 @@ func TestTerminationNamesTheStepsThatStay(t *testing.T) {
 }
 
 func TestWhyNamesStepsToCheckBelowAnEndedRun(t *testing.T) {
-	r, _ := marina(2, func(o *reprise.Orchestration, depth int) (err error) {
+	r, _ := marina(newRules, func(o *reprise.Orchestration, depth int) (err error) {
 		if depth < 2 {
 			_, err = boatTrip.Call(o, depth+1, reprise.ChildID(history.InstanceID(fmt.Sprint("leg", depth+1))))
 		} else if depth == 2 {

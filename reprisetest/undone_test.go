@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/bulkrewind"
+	"github.com/reprise-run/reprise/reprisetest"
 	"github.com/reprise-run/reprise/timeline"
 )
 
@@ -119,6 +120,10 @@ func (w *kiosk) rewind(choice history.Undone) error {
 	return w.Client().RewindWith(w.t.Context(), "order", client.RewindOptions{Undone: choice})
 }
 
+func (w *kiosk) decide(choice history.Choice, steps ...string) error {
+	return w.Client().RewindWith(w.t.Context(), "order", decide(choice, steps...))
+}
+
 // ends checks how an instance ends after a request, and the effects since the last check.
 func (w *kiosk) ends(id history.InstanceID, request error, status history.Status, effects string) {
 	w.t.Helper()
@@ -132,6 +137,50 @@ func (w *kiosk) ends(id history.InstanceID, request error, status history.Status
 		w.t.Fatalf("%v (%v, %v) with the effects %q, want %v with %q", in.Status, in.Failure, err, got, status, effects)
 	}
 	w.effects = nil
+}
+
+// mayPark lets the runs of a starter park.
+func mayPark(start starter) starter {
+	return func(t *testing.T, r *reprise.Registry, opts ...reprisetest.Option) *site {
+		return start(t, r, append(opts, reprisetest.MayPark())...)
+	}
+}
+
+// settles waits until "order" has ended, and returns its status. It returns "parked" as soon as any run is parked.
+func settles(t *testing.T, c *client.Client) string {
+	t.Helper()
+	for pause := time.Second; pause < 24*time.Hour; pause += pause / 2 {
+		time.Sleep(pause) // simulated
+		for listed, err := range c.List(t.Context(), client.Filter{}) {
+			succeeds(t, err)
+			in, err := c.Status(t.Context(), listed.ID)
+			if succeeds(t, err); in.Parked != "" {
+				return "parked"
+			} else if in.ID == "order" && in.Status.Ended() {
+				return in.Status.String()
+			}
+		}
+	}
+	t.Fatal("the order has neither ended nor parked")
+	return ""
+}
+
+// parks is like ends for an order that needs a decision. The kiosk needs [mayPark].
+func (w *kiosk) parks(request error, effects string) {
+	w.t.Helper()
+	succeeds(w.t, request)
+	state := settles(w.t, w.Client())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if got := strings.Join(w.effects, " "); state != "parked" || got != effects {
+		w.t.Fatalf("%s with the effects %q, want it parked with %q", state, got, effects)
+	}
+	w.effects = nil
+}
+
+// forkAs gives a fork its ID, and the consent to repeats that every fork needs.
+func forkAs(id history.InstanceID) client.ForkOptions {
+	return client.ForkOptions{ID: id, Undone: history.Undone("").AllowRepeats()}
 }
 
 func (w *kiosk) refused(err error, text string) {
@@ -203,7 +252,7 @@ func TestForkOfUndoneSteps(t *testing.T) {
 					t.Fatal(err)
 				}
 				fork := func(id history.InstanceID, event int, choice history.Undone) error {
-					_, err := w.Client().ForkWith(t.Context(), "order", event, client.ForkOptions{ID: id, Undone: choice})
+					_, err := w.Client().ForkWith(t.Context(), "order", event, client.ForkOptions{ID: id, Undone: choice.AllowRepeats()})
 					return err
 				}
 				shipping := page.Lines[0].Position - 1
@@ -214,7 +263,7 @@ func TestForkOfUndoneSteps(t *testing.T) {
 					want = "check " + want
 				}
 				w.ends("b", fork("b", shipping, history.RedoUndone), history.Completed, want)
-				w.ends("c", fork("c", 3, ""), history.Completed, "check pay mail ship")
+				w.ends("c", fork("c", 4, ""), history.Completed, "check pay mail ship")
 			})
 		})
 	}
@@ -222,7 +271,7 @@ func TestForkOfUndoneSteps(t *testing.T) {
 
 func TestRewindOfDoubtfulUndos(t *testing.T) {
 	added := func(o *reprise.Orchestration, s *reprise.Saga) error {
-		s.Add("check", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "check"); return err })
+		s.OnFailure(o, "check", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "check"); return err })
 		return kioskSteps["activity"](o, s)
 	}
 	for name, c := range map[string]struct {
@@ -231,7 +280,7 @@ func TestRewindOfDoubtfulUndos(t *testing.T) {
 	}{
 		"failed":  {kioskSteps["activity"], "-pay", "", ""},
 		"unknown": {kioskSteps["activity"], "-pay?", "", "the outcome is unknown"},
-		"added":   {added, "", " -pay -check", "Saga.Add"},
+		"added":   {added, "", " -pay -check", "with a function"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -278,8 +327,8 @@ func TestRedoKeepsSettledFailures(t *testing.T) {
 	}
 }
 
-// The code hides its failure, so the first rewind takes it for settled.
-func TestSecondRedoGoesFurtherBack(t *testing.T) {
+// The code hides its failure, so a redo takes it for settled, until the operator names it.
+func TestRedoFromAHiddenFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
 			if kioskSteps["activity"](o, s) == nil {
@@ -291,7 +340,9 @@ func TestSecondRedoGoesFurtherBack(t *testing.T) {
 		w.fails(kioskOrder, "check pay mail apology -pay")
 		w.breaks()
 		w.ends("order", w.rewind(history.RedoUndone), history.Failed, "pay -pay")
-		w.ends("order", w.rewind(history.RedoUndone), history.Completed, "pay ship")
+		named := decide(history.Ignore, kioskDo.Name()) // for the apology
+		named.Undone, named.Guard.From = history.RedoUndone, kioskDo.Name()
+		w.ends("order", w.Client().RewindWith(t.Context(), "order", named), history.Completed, "pay ship")
 	})
 }
 
@@ -325,10 +376,10 @@ func TestRewindKeepsLocalActivities(t *testing.T) {
 		}, "check", "eve")
 		w.fails(kioskOrder, "ann bob ann")
 		w.breaks("eve")
-		w.ends("order", w.rewind(""), history.Failed, "check")
+		w.ends("order", w.decide(history.RunAgain, kioskDo.Name()), history.Failed, "check")
 		w.breaks()
 		w.killCode()
-		w.ends("order", w.rewind(""), history.Completed, "eve")
+		w.ends("order", w.decide(history.RunAgain, kioskDo.Name()), history.Completed, "eve")
 		if len(w.calls) != 5 {
 			t.Errorf("five calls had the keys %v", w.calls)
 		}

@@ -138,7 +138,7 @@ func TestSagaEndsItsWork(t *testing.T) {
 			code: inSaga(func(o *orch, saga *reprise.Saga) error {
 				o.Go(func(o *orch) {
 					if steps(o, "seat") == nil {
-						saga.Add("seat", func(o *orch) error { return errorOf(Undo.Call(o, "seat")) })
+						saga.OnFailure(o, "seat", func(o *orch) error { return errorOf(Undo.Call(o, "seat")) })
 					}
 				})
 				return failAfter(o, time.Second)

@@ -114,6 +114,6 @@ func TestGraceOfTheRegistry(t *testing.T) {
 		story{
 			code:      func(o *orch) error { return errorOf(Deaf.Call(o, "a")) },
 			meanwhile: cancels, end: "Completed 1m0s", effects: "a",
-		}.run(t, reprise.NewRegistry(reprise.Edition(2), reprise.WithGrace(2*time.Minute)))
+		}.run(t, reprise.NewRegistry(reprise.WithGrace(2*time.Minute)))
 	})
 }

@@ -28,7 +28,7 @@ func twoRounds(t *testing.T, r *registry, first func(o *orch, next func(int) err
 }
 
 func TestNoEventIsTakenAfterContinueAsNew(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		count := func(o *orch, n *int) {
 			o.Go(func(o *orch) {
 				for errorOf(Approved.Await(o)) == nil {

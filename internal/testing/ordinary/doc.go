@@ -1,3 +1,3 @@
-// Package ordinary has only tests: small, ordinary programs that rely on the four rules of edition 2, or on the meaning
-// of earlier editions. Each runs on a node in simulated time, and is judged by a ledger of its effects.
+// Package ordinary has only tests: small, ordinary programs that rely on the four rules, or on the old rules of
+// stored runs. Each runs on a node in simulated time, and is judged by a ledger of its effects.
 package ordinary

@@ -110,7 +110,7 @@ func TestWorkOfMessagesAtTheEnd(t *testing.T) {
 }
 
 func TestNoEventIsPolledAfterContinueAsNew(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		count := func(o *orch, n *int) {
 			o.Go(func(o *orch) {
 				for o.Sleep(3*time.Second) == nil {
@@ -130,7 +130,7 @@ func TestNoEventIsPolledAfterContinueAsNew(t *testing.T) {
 }
 
 func TestOldRetryLoopIsRefunded(t *testing.T) {
-	inEdition(t, 1, story{code: func(o *orch) (err error) {
+	underOldRules(t, story{code: func(o *orch) (err error) {
 		for range 3 {
 			if err = steps(o, "charge"); err == nil {
 				return nil

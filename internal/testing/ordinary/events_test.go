@@ -130,7 +130,7 @@ func TestCanceledWaitTakesNoEvent(t *testing.T)         { reminding(t, true) }
 
 // Nobody approves, and somebody cancels the request.
 func TestRaceReportsACancellation(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		var paid ledger[int]
 		pay := noting(r, "pay", 0, &paid)
 		Ask := orchestrator(r, "ask", func(o *orch, _ none) (none, error) {
@@ -176,9 +176,13 @@ func TestRunAndRaiseLosesAndDoublesNothing(t *testing.T) {
 				Chat := reprise.NewOrchestrator[none, none]("chat")
 				chat := func(o *orch, _ none) (none, error) {
 					for range 3 {
-						which, text, err := 0, "", error(nil)
 						added, removed := Added.Receive(o), Removed.Receive(o)
-						if which = reprise.Select(o, added, removed, o.Timer(time.Minute)); which < 2 {
+						which, err := reprise.Race(o, added, removed, o.Timer(time.Minute))
+						if err != nil {
+							return none{}, err
+						}
+						var text string
+						if which < 2 {
 							text, err = []reprise.Future[string]{added, removed}[which].Await(o)
 						} else if text, _, err = Added.TryReceive(o); text == "" && err == nil {
 							text, _, err = Removed.TryReceive(o)

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/oldrules"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -32,19 +33,21 @@ func start(t testing.TB, r *registry, opts ...reprisetest.Option) *client.Client
 	return reprisetest.Start(t, r, opts...).Client()
 }
 
-// simulated runs a test with edition 2, in simulated time.
-func simulated(t *testing.T, test func(t *testing.T, r *registry)) { inEdition(t, 2, test) }
-
-func inEdition(t *testing.T, n int, test func(t *testing.T, r *registry)) {
+// simulated runs a test in simulated time.
+func simulated(t *testing.T, test func(t *testing.T, r *registry), opts ...reprise.RegistryOption) {
 	synctest.Test(t, func(t *testing.T) {
-		test(t, reprise.NewRegistry(reprise.Edition(n), reprise.WithLogger(slog.New(slog.DiscardHandler))))
+		test(t, reprise.NewRegistry(append(opts, reprise.WithLogger(slog.New(slog.DiscardHandler)))...))
 	})
 }
 
-func inEachEdition(t *testing.T, test func(t *testing.T, r *registry)) {
-	for n := range 3 {
-		t.Run(fmt.Sprint("edition ", n), func(t *testing.T) { inEdition(t, n, test) })
-	}
+// underOldRules is simulated for runs that an earlier release has stored.
+func underOldRules(t *testing.T, test func(t *testing.T, r *registry), opts ...reprise.RegistryOption) {
+	simulated(t, test, append(opts, oldrules.Option())...)
+}
+
+func underEachRules(t *testing.T, test func(t *testing.T, r *registry), opts ...reprise.RegistryOption) {
+	t.Run("new rules", func(t *testing.T) { simulated(t, test, opts...) })
+	t.Run("old rules", func(t *testing.T) { underOldRules(t, test, opts...) })
 }
 
 func within(t testing.TB, d time.Duration) context.Context {

@@ -1,9 +1,7 @@
 package ordinary
 
 import (
-	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -25,25 +23,21 @@ func TestInterceptorWrapsOrRepeatsTheFunction(t *testing.T) {
 			return next(c)
 		},
 	} {
-		for e := 1; e <= 2; e++ {
-			t.Run(fmt.Sprint(name, e), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					r := reprise.NewRegistry(reprise.Edition(e), reprise.WithOrchestratorInterceptor(func(next reprise.OrchestratorFunc) reprise.OrchestratorFunc {
-						return func(c *call, in history.Payload) (out history.Payload, err error) {
-							err = around(c, func(c *call) (err error) { out, err = next(c, in); return err })
-							return out, err
-						}
-					}))
-					story{code: func(o *orch) error {
-						if name == "again" && !second {
-							return failAfter(o, time.Second/2)
-						}
-						paid := false
-						Pay.Handle(o, func(int) (none, error) { paid = true; return none{}, nil })
-						return o.WaitUntil(func() bool { return paid })
-					}, meanwhile: func(t *testing.T, c *client.Client) { _, _ = client.Update(within(t, time.Second), c, "story", Pay, 1) }, end: "Completed 1s"}.run(t, r)
-				})
-			})
-		}
+		interceptor := reprise.WithOrchestratorInterceptor(func(next reprise.OrchestratorFunc) reprise.OrchestratorFunc {
+			return func(c *call, in history.Payload) (out history.Payload, err error) {
+				err = around(c, func(c *call) (err error) { out, err = next(c, in); return err })
+				return out, err
+			}
+		})
+		t.Run(name, func(t *testing.T) {
+			underEachRules(t, story{code: func(o *orch) error {
+				if name == "again" && !second {
+					return failAfter(o, time.Second/2)
+				}
+				paid := false
+				Pay.Handle(o, func(int) (none, error) { paid = true; return none{}, nil })
+				return o.WaitUntil(func() bool { return paid })
+			}, meanwhile: func(t *testing.T, c *client.Client) { _, _ = client.Update(within(t, time.Second), c, "story", Pay, 1) }, end: "Completed 1s"}.run, interceptor)
+		})
 	}
 }

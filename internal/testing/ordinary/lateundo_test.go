@@ -41,9 +41,9 @@ func TestUndoFailsInACoroutine(t *testing.T) {
 		err := error(ErrDeclined)
 		o.Go(func(o *orch) {
 			_ = o.Sleep(time.Hour) // until the return
-			saga.Add("gift", func(*orch) error { return ErrDeclined })
+			saga.OnFailure(o, "gift", func(*orch) error { return ErrDeclined })
 		})
-		saga.Add("nothing", succeeds)
+		saga.OnFailure(o, "nothing", succeeds)
 		saga.Compensate(o, &err)
 		return say(o, "ship")
 	}

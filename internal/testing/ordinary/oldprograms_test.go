@@ -1,16 +1,16 @@
 package ordinary
 
-// Correct programs of edition 1, to which edition 2 would give another meaning.
+// Programs that are correct under the old rules, and to which today's rules would give another meaning.
 
 import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 var (
@@ -20,8 +20,7 @@ var (
 
 // oldProgram starts a program, sends it something after a second, and expects its result ten seconds later.
 func oldProgram(t *testing.T, right string, bind func(*registry) func(*orch, none) (string, error), send func(*testing.T, *client.Client)) {
-	synctest.Test(t, func(t *testing.T) {
-		r := reprise.NewRegistry(reprise.Recommended())
+	underOldRules(t, func(t *testing.T, r *registry) {
 		Old := orchestrator(r, "old", bind(r))
 		c := start(t, r)
 		h := run(t, c, Old, "old", none{})
@@ -37,8 +36,12 @@ func oldProgram(t *testing.T, right string, bind func(*registry) func(*orch, non
 func TestOldStopBeforeABacklog(t *testing.T) {
 	oldProgram(t, "stop", func(*registry) func(*orch, none) (string, error) {
 		return func(o *orch, _ none) (string, error) {
-			err := o.Sleep(2 * time.Second)
-			return []string{"stop", "work"}[reprise.Select(o, Changed.Receive(o), Noted.Receive(o))], err
+			slept := o.Sleep(2 * time.Second)
+			first, err := oldruns.Select(o, Changed.Receive(o), Noted.Receive(o))
+			if err := errors.Join(slept, err); err != nil {
+				return "", err
+			}
+			return []string{"stop", "work"}[first], nil
 		}
 	}, func(t *testing.T, c *client.Client) {
 		raise(t, c, "old", Noted, "work")
@@ -121,7 +124,7 @@ func TestOldUndoGetsTheOutputOfAParallelStep(t *testing.T) {
 }
 
 func TestOldFunctionThatHasActedIsRefunded(t *testing.T) {
-	inEdition(t, 1, story{code: func(o *orch) error {
+	underOldRules(t, story{code: func(o *orch) error {
 		pay := func() error {
 			if err := o.Shielded(func(o *orch) error { return steps(o, "charge") }); err != nil {
 				return err

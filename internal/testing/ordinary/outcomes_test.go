@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/oldruns"
 )
 
 // stubborn binds an activity that acts after d and succeeds, also if its context has ended: its request has left.
@@ -109,7 +110,7 @@ func TestTransferWhoseLastCallIsAStep(t *testing.T)     { timedTransfer(t, true)
 
 // shieldedTransfer waits for its locks as usual, and shields what must not be cut in two.
 func shieldedTransfer(t *testing.T, outside bool) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		p, journal := newPurses(r), noting(r, "journal", 2*time.Second, &ledger[int]{})
 		ann, bob := p.of.Key("ann"), p.of.Key("bob")
 		move := func(o *orch) error {
@@ -145,7 +146,7 @@ func TestShieldInASectionShieldsItsCalls(t *testing.T) { shieldedTransfer(t, fal
 func TestShieldAroundASection(t *testing.T)            { shieldedTransfer(t, true) }
 
 func TestSagaInASectionUndoesAfterACancellation(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		p, journal := newPurses(r), noting(r, "journal", 2*time.Second, &ledger[int]{})
 		ann, bob := p.of.Key("ann"), p.of.Key("bob")
 		Move := orchestrator(r, "move", func(o *orch, _ none) (none, error) {
@@ -155,7 +156,7 @@ func TestSagaInASectionUndoesAfterACancellation(t *testing.T) {
 				if _, err := reprise.Do(s, ann, p.Withdraw, 10); err != nil { // a section refuses Step with Withdraw.On
 					return err
 				}
-				saga.Add("withdrawal", func(*orch) error { return errorOf(reprise.Do(s, ann, p.Deposit, 10)) })
+				saga.OnFailure(o, "withdrawal", func(*orch) error { return errorOf(reprise.Do(s, ann, p.Deposit, 10)) })
 				if _, err := journal.Call(o, 10); err != nil {
 					return err
 				}
@@ -174,7 +175,7 @@ func TestSagaInASectionUndoesAfterACancellation(t *testing.T) {
 
 // The first hotel answers too slowly, so the code takes another. Both are steps of the saga.
 func TestStepThatLostARaceIsUndone(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		a := newAgency(r, 10*time.Second)
 		Trip := orchestrator(r, "trip", func(o *orch, _ none) (_ none, err error) {
 			var saga reprise.Saga
@@ -221,12 +222,12 @@ func TestOuterTimeLimitIsNotTheInnerOne(t *testing.T) {
 
 // The cancellation came earlier, during a mail whose error does not matter.
 func TestRefusedChargeIsNotRefunded(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		bank, mail := newAgency(r, time.Second), noting(r, "mail", 2*time.Second, &ledger[none]{})
 		Place := orchestrator(r, "place", func(o *orch, _ none) (none, error) {
 			_, _ = mail.Call(o, none{})
 			charge := bank.Book.Start(o, "payment")
-			reprise.AwaitEnd(o, time.Minute, charge)
+			oldruns.AwaitEnd(o, time.Minute, charge)
 			_, err := charge.Await(o)
 			if err != nil && !errors.Is(err, reprise.ErrNotBegun) {
 				err = errors.Join(err, o.Shielded(func(o *orch) error { return errorOf(bank.Unbook.Call(o, "payment")) }))

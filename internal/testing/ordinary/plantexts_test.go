@@ -38,7 +38,7 @@ func lineOf(p history.Preview, name string) string {
 
 func TestAPlanNamesEachUndoThatItForgets(t *testing.T) {
 	for _, later := range []int{0, history.MaxPlannedSteps} {
-		inEachEdition(t, func(t *testing.T, r *registry) {
+		underEachRules(t, func(t *testing.T, r *registry) {
 			w := newOutage(r, asCall)
 			order := orchestrator(r, "order", func(o *orch, _ none) (_ none, err error) {
 				var saga reprise.Saga

@@ -34,7 +34,7 @@ func trip(r *registry, waitsFirst bool) (*agency, reprise.Orchestrator[none, non
 }
 
 func TestSagaMissesNoStepOfACoroutine(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		a, Trip := trip(r, false)
 		c := start(t, r)
 		run(t, c, Trip, "trip", none{})
@@ -55,7 +55,7 @@ func TestSagaThatWaitsForItsGroupFirst(t *testing.T) {
 
 // Go's usual fan-in: each branch sends its error, and the first one is returned.
 func fanIn(t *testing.T, inScope bool) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		a, check := newAgency(r, time.Second), declining(r, 100*time.Millisecond)
 		Order := orchestrator(r, "order", func(o *orch, items []string) (_ none, err error) {
 			var saga reprise.Saga
@@ -96,7 +96,7 @@ func TestSagaMissesNoStepAfterTheFirstError(t *testing.T) { fanIn(t, false) }
 func TestSagaWhoseBranchesAreInAScope(t *testing.T)       { fanIn(t, true) }
 
 func TestSagaMissesNoStepOfAnUpdate(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		a, pay := newAgency(r, 2*time.Second), declining(r, time.Second)
 		Extra := reprise.NewUpdate[string, none]("extra")
 		Trip := orchestrator(r, "trip", func(o *orch, _ none) (_ none, err error) {
@@ -125,7 +125,7 @@ func TestSagaMissesNoStepOfAnUpdate(t *testing.T) {
 type basket struct{ Items map[string]int }
 
 func TestUndoGetsTheMapAsItWas(t *testing.T) {
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		var reserved, released ledger[basket]
 		reserve, release, pay := noting(r, "reserve", 0, &reserved), noting(r, "release", 0, &released), declining(r, time.Minute)
 		Remove := reprise.NewUpdate[string, none]("remove")
@@ -149,7 +149,7 @@ func TestUndoGetsTheMapAsItWas(t *testing.T) {
 
 func TestUndoGetsThePointerAsItWas(t *testing.T) {
 	type bill struct{ Due int }
-	inEachEdition(t, func(t *testing.T, r *registry) {
+	underEachRules(t, func(t *testing.T, r *registry) {
 		var bank ledger[int]
 		charge := activity(r, "charge", func(_ context.Context, b *bill) (int, error) { bank.add(b.Due); return b.Due, nil })
 		refund := activity(r, "refund", func(_ context.Context, b *bill) (none, error) { bank.add(-b.Due); return none{}, nil })

@@ -36,9 +36,9 @@ func TestRulesTogether(t *testing.T) {
 			})
 			return o.Sleep(time.Second)
 		}, end: "Completed 1s"},
-		"select at the end": {code: func(o *orch) error {
+		"race at the end": {code: func(o *orch) error {
 			o.Go(func(o *orch) {
-				if reprise.Select(o, Approved.Receive(o), o.Timer(day)) == 0 {
+				if first, err := reprise.Race(o, Approved.Receive(o), o.Timer(day)); first == 0 && err == nil {
 					_ = steps(o, "pay")
 				}
 			})
@@ -89,8 +89,8 @@ func TestRulesTogether(t *testing.T) {
 				_ = steps(o, "credit")
 			}
 		}), meanwhile: pays, end: "Completed 11s", effects: "debit", toCheck: cut},
-		"saga with Add": {code: inSaga(func(o *orch, s *reprise.Saga) error {
-			s.Add("log", func(*orch) error { return nil })
+		"saga with OnFailure": {code: inSaga(func(o *orch, s *reprise.Saga) error {
+			s.OnFailure(o, "log", func(*orch) error { return nil })
 			return steps(o, "ship", "mail")
 		}), meanwhile: cancels, end: "Canceled 10s canceled+outcome_unknown", effects: "pay ship -pay", toCheck: late},
 		"saga with a section": {code: inSaga(func(o *orch, s *reprise.Saga) error {
