@@ -24,7 +24,7 @@ func sleep(o *reprise.Orchestration, in nap) (nap, error) {
 		o.Timer(24 * time.Hour)
 	}
 	due := o.Now().Add(in.Sleep)
-	o.Sleep(in.Sleep)
+	o.Sleep(in.Sleep) //reprisevet:ignore it goes on also after a cancellation
 	in.Late = o.Now().Sub(due)
 	return in, nil
 }

@@ -301,7 +301,7 @@ func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ err
 		var errs []error
 		for i, branch := range s.Steps {
 			if s.has(TwoAtOnce) {
-				_ = scope.WaitUntil(func() bool { return i-len(errs) < 2 }) // the step sees a cancellation, too
+				_ = scope.WaitUntil(func() bool { return i-len(errs) < 2 }) //reprisevet:ignore the step sees a cancellation, too
 			}
 			group.Go(scope, func(o *reprise.Orchestration) {
 				more, err := f.step(o, branch)

@@ -100,7 +100,7 @@ func runVisit(o *reprise.Orchestration, v visit) (sum int64, err error) {
 		if err != nil {
 			return err
 		}
-		o.Sleep(v.Nap)
+		o.Sleep(v.Nap) //reprisevet:ignore it goes on also after a cancellation
 		second, err := balances()
 		if err != nil {
 			return err

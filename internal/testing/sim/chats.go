@@ -152,7 +152,7 @@ func runChat(o *reprise.Orchestration, c chat) (none reprise.None, err error) {
 			switch rng.IntN(8) {
 			case 0: // nobody waits for it
 			case 1:
-				r, _ = reprise.WithTimeout(o, time.Duration(rng.IntN(1500))*time.Millisecond, f)
+				r, _ = reprise.WithTimeout(o, time.Duration(rng.IntN(1500))*time.Millisecond, f) //reprisevet:ignore it goes on also after a cancellation
 			default:
 				if r, _ = f.Await(o); o.Canceled() == nil {
 					c.Replies[first+i] = r

@@ -179,7 +179,7 @@ func takeSteps(o *reprise.Orchestration, p plan) (uint64, error) {
 			}
 		case "sleep":
 			before := o.Now()
-			o.Sleep(s.nap)
+			o.Sleep(s.nap) //reprisevet:ignore it goes on also after a cancellation
 			if slept := o.Now().Sub(before); slept < s.nap {
 				return 0, fmt.Errorf("step %d: slept %v instead of %v", i, slept, s.nap)
 			}
@@ -301,7 +301,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	bindParcels(parcels, func(ctx context.Context) { l.note(ctx, node, true) })
 	bindEndless(r, func(ctx context.Context) { l.note(ctx, node, true) })
 	reprise.Bind(r, hold, func(o *reprise.Orchestration, _ reprise.None) (reprise.None, error) {
-		o.Sleep(10_000 * time.Hour)
+		o.Sleep(10_000 * time.Hour) //reprisevet:ignore it goes on also after a cancellation
 		return reprise.None{}, nil
 	})
 	reprise.Bind(r, work, func(ctx context.Context, j job) (uint64, error) {

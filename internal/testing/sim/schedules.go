@@ -44,7 +44,7 @@ var (
 // runOnTime notes its run. Some runs take longer than the interval of their schedule.
 func runOnTime(o *reprise.Orchestration, m moment) (reprise.None, error) {
 	_, err := noteRun.Call(o, stamp{m, o.InstanceID()})
-	o.Sleep(time.Duration(m.Time.Unix()/5%4) * 2500 * time.Millisecond)
+	o.Sleep(time.Duration(m.Time.Unix()/5%4) * 2500 * time.Millisecond) //reprisevet:ignore it goes on also after a cancellation
 	return reprise.None{}, err
 }
 

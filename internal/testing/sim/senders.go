@@ -32,7 +32,7 @@ func bindSenders(r *reprise.Registry) {
 			if err := addNumber.Signal(o, numberList.Key(string(o.InstanceID())), n); err != nil {
 				return reprise.None{}, err
 			}
-			o.Sleep(20 * time.Millisecond)
+			o.Sleep(20 * time.Millisecond) //reprisevet:ignore it goes on also after a cancellation
 		}
 		return reprise.None{}, nil
 	})

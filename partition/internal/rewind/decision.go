@@ -85,13 +85,6 @@ func (d *Decision) EndedIn() int64 {
 	return math.MaxInt64
 }
 
-func (d *Decision) hasInput() bool {
-	if c := d.Local; c != nil {
-		return len(c.Input) > 0 || c.Digest != ""
-	}
-	return d.Omitted > 0 || len(history.PayloadOf(d.Body)) > 0
-}
-
 // FailureText returns the message with which a decision has failed, or "".
 func (d *Decision) failureText() string {
 	if f := d.failure(); f != nil {

@@ -20,7 +20,7 @@ type Past struct {
 	// LacksRewind is set if the last rewind has no event. Before release 0.5, an end by the server dropped that.
 	LacksRewind bool
 	HasUntaken  bool // events were in the inbox at the end, or came later
-	// awaitsCanceled is set if the code waits for the outcome of a step that it cancels. Old rules and plain SDKs do not.
+	// awaitsCanceled is set if the code waits for an activity that it cancels. Old rules and plain SDKs do not.
 	awaitsCanceled bool
 
 	notes    history.Notes       // those that the rows lack
@@ -125,7 +125,7 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	case *history.SubOrchestrationInstanceCanceled:
 		if b.Request {
 			if d := p.Decisions[b.TaskID]; d != nil {
-				d.askedRow, d.awaited = row, p.awaitsCanceled
+				d.askedRow, d.awaited = row, true // also under the old rules
 			}
 			return
 		}
