@@ -93,7 +93,7 @@ func TestCompactionRefusesBarrierOfRaft(t *testing.T) {
 		if err := n.group[1].running().raft.Barrier(0).Error(); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.host.Compact(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
+		if err := n.host.Compact(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "barrier of release 0.2") {
 			t.Errorf("the compaction has returned %v", err)
 		}
 		n.stop()
