@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
-// Under the old rules, too, a parent waits for the child that it cancels. So that child's failure follows from the
-// cancellation, and a rewind to before it must reach the child.
+// The failure of a child follows from its cancellation. So a rewind to before that must reach the child, also under the
+// old rules.
 func TestRewindOfACanceledParentReachesItsChild(t *testing.T) {
 	for name, options := range map[string][]reprise.RegistryOption{"new rules": nil, "old rules": {oldrules.Option()}} {
 		t.Run(name, func(t *testing.T) {

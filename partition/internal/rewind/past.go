@@ -125,7 +125,7 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 	case *history.SubOrchestrationInstanceCanceled:
 		if b.Request {
 			if d := p.Decisions[b.TaskID]; d != nil {
-				d.askedRow, d.awaited = row, true // also under the old rules
+				d.askedRow, d.awaited = row, true // under any rules, its failure follows from the request
 			}
 			return
 		}
