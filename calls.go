@@ -64,24 +64,6 @@ func (a *attempts) requestEnd(reason string) {
 	} // an operation runs anyway
 }
 
-// errNoRoom ends a call whose next decision was refused.
-var errNoRoom = &CanceledError{Reason: "its turn had no room for it"}
-
-// decide makes the decision for an attempt, or for the wait before one. If that is refused, the code panics, and no
-// outcome will arrive. So the call ends as if it was canceled between two attempts. Otherwise a saga would wait for it
-// for ever, and undo nothing.
-func (a *attempts) decide(decide func()) {
-	decided := false
-	defer func() {
-		if f := a.future; !decided && f.call != nil && a.o.h.IsRefusing() && a.o.h.Corrected(patches.RefusedCallEnds) {
-			f.canceled, f.ending, f.trail.notBegun = errNoRoom, true, true
-			a.fail(nil)
-		}
-	}()
-	decide()
-	decided = true
-}
-
 // succeed ends the call with its result.
 func (a *attempts) succeed(result history.Payload) {
 	f := a.future

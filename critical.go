@@ -70,8 +70,12 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 		return entered.err
 	}
 	s := &Section{o: o, locked: lock.entities, entered: entered}
-	s.lock = o.h.RequestLock(&history.EntityLockRequested{LockSet: lock.entities}, func(*engine.Promise) { entered.settle(nil, nil) })
-	o.section, entered.begun, entered.cancel = s, true, func(string) { s.leave() } // only now, because the request may be refused
+	entered.cancel = func(string) { s.leave() }
+	entered.begun = true
+	entered.decide(func() {
+		s.lock = o.h.RequestLock(&history.EntityLockRequested{LockSet: lock.entities}, func(*engine.Promise) { entered.settle(nil, nil) })
+	})
+	o.section = s
 	defer s.leave()
 	if err := options.wait(o, Future[None]{entered}); err != nil {
 		return err

@@ -209,7 +209,7 @@ func (a *attempts) attempt() {
 	a.waits = false
 	a.count++
 	var p *engine.Promise
-	if a.decide(func() { p = a.begin(a.ended) }); p != nil {
+	if a.future.decide(func() { p = a.begin(a.ended) }); p != nil {
 		if a.current = p; a.count == 1 {
 			a.future.taskID = p.ID()
 		}
@@ -245,7 +245,7 @@ func (a *attempts) ended(p *engine.Promise) {
 			if p.Failure.RetryAfter() == 0 {
 				a.about.Failures++
 			}
-			a.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
+			a.future.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
 			a.o.h.AllowJitter(a.current, wait.jitter)
 			a.report(a.count+1, due)
 			a.keepInDoubt()

@@ -240,7 +240,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	}
 	succeeds := func() bool { return panicked == nil && !goesOn && o.succeeds(err) }
 	if !o.hasOldRules() && o.h.MayDecide() && succeeds() {
-		s.finish(o)
+		o.unlessRefused(func() { s.finish(o) }, func() { s.Compensate(o, err) })
 	}
 	if succeeds() {
 		s.failure, s.keeper, s.keptAt = nil, o.branch(), nextMoment()
