@@ -14,6 +14,26 @@ race_skip='^Test(Exact.*|DealExactStates|Stories|CrashAtEveryEntry)$'
 # not compile its C library. Only dependencies have unsafe pointers to check. By default, each program would
 # sleep for a second at its end.
 with_race() {
+  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" \
+    go "$1" -race -tags="pebblegozstd,$2" -gcflags='all=-dwarf=false -d=checkptr=0' "${@:3}"
+}
+
+# race_others prints race_packages without whole_nodes.
+race_others() { go list -tags=long "${race_packages[@]}" | grep -vxF "$(go list $whole_nodes)"; }
+
+# shellcheck disable=SC2086 # $packages has several words
+race_build() {
+  local packages
+  packages=$(race_others) && with_race list long -export -test $packages >/dev/null &&
+    with_race list '' -export -test $whole_nodes >/dev/null
+}
+
+# race_test TAGS ARGUMENT… runs tests on one thread. In Go 1.26, all timers of a synctest bubble share one state of the
+# detector, which crashes if two threads use it at once. It still finds races, because it compares the order of accesses.
+race_test() { with_race test "$1" -cpu=1 -timeout 30m "${@:2}"; }
+
+# shellcheck disable=SC2086
+race() {
   local packages nodes status=0
   packages=$(race_others) || return 1
   race_test '' $whole_nodes &
