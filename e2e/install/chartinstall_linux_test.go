@@ -68,7 +68,7 @@ func (n tenant) checkRestore() {
 	n.awaitPods("node node node worker worker")
 }
 
-// checkReleased upgrades from the chart of the last release, which must change no object and so restart no pod.
+// checkReleased upgrades from the chart of the last release, which must change nothing but the time that a node has to stop.
 func (n tenant) checkReleased() {
 	releases.NeedHistory(n.t)
 	dir := n.t.TempDir()
@@ -88,7 +88,7 @@ func (n tenant) checkReleased() {
 		return n.kubectl("get", "sts,deploy,cronjob,job,svc,pdb,netpol,ingress,certificate,scaledobject,servicemonitor",
 			"-l=app.kubernetes.io/component!=declare", `-o=jsonpath={range .items[*]}{.metadata.name} {.metadata.labels} {.spec}{"\n"}{end}`)
 	}
-	before := specs()
+	before := strings.Replace(specs(), `"terminationGracePeriodSeconds":30`, `"terminationGracePeriodSeconds":45`, 1)
 	for _, flags := range [][]string{nil, append(values, "--reset-values")} { // without the new defaults, and with them
 		if n.upgrade(flags...); specs() != before {
 			n.t.Fatalf("with %v, the objects have changed from\n%s\nto\n%s", flags, before, specs())
