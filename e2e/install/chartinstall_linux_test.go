@@ -68,7 +68,7 @@ func (n tenant) checkRestore() {
 	n.awaitPods("node node node worker worker")
 }
 
-// checkReleased upgrades from the chart of the last release, which must change nothing but the time that a node has to stop.
+// checkReleased upgrades from the chart of the last release, which must change no object and so restart no pod.
 func (n tenant) checkReleased() {
 	releases.NeedHistory(n.t)
 	dir := n.t.TempDir()
@@ -79,7 +79,8 @@ func (n tenant) checkReleased() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	values := []string{serverValues, "--set=" + scaledWorkers, "--set=podLabels.team=shop,env[0].name=REPRISE_MEMORY,env[0].value=700MiB"}
+	values := []string{serverValues, "--set=" + scaledWorkers, "--set=podLabels.team=shop,env[0].name=REPRISE_MEMORY,env[0].value=700MiB",
+		"--set=workerActivityGraceSeconds=30"} // its default was 1
 	if !strings.HasPrefix(n.shell.run(n.t, "helm", "version", "--short"), "v3") {
 		values = append(values, "--server-side=false") // as Helm 3, which can set a variable twice
 	}
@@ -88,7 +89,7 @@ func (n tenant) checkReleased() {
 		return n.kubectl("get", "sts,deploy,cronjob,job,svc,pdb,netpol,ingress,certificate,scaledobject,servicemonitor",
 			"-l=app.kubernetes.io/component!=declare", `-o=jsonpath={range .items[*]}{.metadata.name} {.metadata.labels} {.spec}{"\n"}{end}`)
 	}
-	before := strings.Replace(specs(), `"terminationGracePeriodSeconds":30`, `"terminationGracePeriodSeconds":45`, 1)
+	before := specs()
 	for _, flags := range [][]string{nil, append(values, "--reset-values")} { // without the new defaults, and with them
 		if n.upgrade(flags...); specs() != before {
 			n.t.Fatalf("with %v, the objects have changed from\n%s\nto\n%s", flags, before, specs())
