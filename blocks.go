@@ -57,7 +57,8 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 
 // endBlock ends the work of a block whose function has returned err.
 func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(func() bool)) {
-	if err != nil && !IsContinueAsNew(searchable(err)) {
+	end := s.endingWith(err)
+	if end.err != nil {
 		defer r.h.WindDown()()
 	} else if s.err == nil && !s.isEmpty() {
 		s.finishing = &finishing{err: ended, since: nextMoment(), until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
@@ -72,6 +73,7 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 	if s.cancel(ended); !s.isEmpty() {
 		wait(s.isEmpty)
 	}
+	s.nameLooseEnds(end)
 }
 
 // letFinish waits until there is no work, and no coroutine is about to start any. It returns false after [FinishLimit].

@@ -41,6 +41,16 @@ type branch struct {
 	undoes int
 	// refusedStep is the error of the last step that a failed saga has refused.
 	refusedStep error
+
+	// The rest is for its loose ends. acted is true once it has begun a step.
+	acted bool
+	// lastError is nil before its code has got the error of a future.
+	lastError *seenError
+	// heardOf is the newest cancellation that its code has got, and heardIn the first step that has returned it.
+	heardOf *CanceledError
+	heardIn string
+	// refused has its cleanups that a cancellation has refused, by their names.
+	refused map[string]*refusedCleanup
 }
 
 // branch returns the branch that runs.

@@ -37,15 +37,17 @@ func (o *Orchestration) newCall(what string) *future {
 	b := o.branch()
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
-	if f.trail.tells = !o.hasOldRules(); refusal == nil {
+	if f.trail.tells, f.isCall = !o.hasOldRules(), !o.hasOldRules(); refusal == nil {
 		b.called, f.hasUndo = true, b.stepOf != nil
+		b.acts(what)
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
 		// Under the old rules, code may take the error for that of a whole function, whose earlier call has acted.
 		f.trail.notBegun, f.trail.refused = true, !o.hasOldRules() || !b.actedLate
 	}
-	o.interrupt(refusal, startsStep)
+	f.refusal = o.noteRefusal(what, refusal, f)
+	o.stop(refusal, startsStep) // the code hears of it only when it looks at the future
 	return f
 }
 

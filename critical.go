@@ -18,11 +18,17 @@ const MaxLocked = history.MaxLockSet
 // Critical locks the entities, runs fn, and unlocks them. While fn runs, no other caller's
 // operation runs on these entities. Operations that arrived earlier run first.
 //
-//	err := reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) error {
+//	err := reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) (err error) {
+//		var saga reprise.Saga
+//		defer saga.Compensate(o, &err)
 //		if _, err := reprise.Do(s, from, Withdraw, x.Amount); err != nil {
 //			return err
 //		}
-//		_, err := reprise.Do(s, to, Deposit, x.Amount)
+//		saga.OnFailure(o, "the withdrawal", func(*reprise.Orchestration) error {
+//			_, err := reprise.Do(s, from, Deposit, x.Amount)
+//			return err
+//		})
+//		_, err = reprise.Do(s, to, Deposit, x.Amount) // fails if that account is closed
 //		return err
 //	})
 //
@@ -30,8 +36,8 @@ const MaxLocked = history.MaxLockSet
 // [ErrTimeout] if [EnterWithin] ran out.
 //
 // A section is not a transaction. If fn fails, the operations that it called keep their
-// effects. The locks are held until fn has returned or panicked, or until the
-// orchestration has ended in any other way. They survive crashes of nodes.
+// effects, and the status names each changed entity that the code has not put right. The locks are held until fn has
+// returned or panicked, or until the orchestration has ended in any other way. They survive crashes of nodes.
 //
 // A section is a block like [Orchestration.Scope]. Once it is entered, a cancellation reaches it only
 // after the grace; see [WithGrace]. The error and the status then name the section. The status also names one that a
@@ -171,6 +177,8 @@ type Section struct {
 	scope *scope
 	grace *engine.Promise
 	cut   bool // the grace is over
+	// changes has the entities that it has changed, and has not put right.
+	changes map[history.InstanceID]change
 }
 
 // Do calls an operation of a locked entity and waits for its outcome. The error is that of

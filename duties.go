@@ -151,12 +151,16 @@ func (b *branch) losesWork(err *CanceledError, at stage) bool {
 
 // interrupt notes that the running code gets a cancellation.
 func (r *running) interrupt(cancellation error, at stage) {
-	err, ok := cancellation.(*CanceledError)
-	if !ok || r.hasOldRules() || r.h.ReadOnly() {
-		return
+	if err, ok := cancellation.(*CanceledError); ok && !r.hasOldRules() && !r.h.ReadOnly() {
+		r.branch().hearsOf(err, "")
+		r.stop(err, at)
 	}
+}
+
+// stop notes that a cancellation keeps the running code from going on.
+func (r *running) stop(err *CanceledError, at stage) {
 	b := r.branch()
-	if err != b.home.whyNoMessage() {
+	if r.hasOldRules() || r.h.ReadOnly() || err != b.home.whyNoMessage() {
 		return
 	}
 	if b.stopped = err; b.losesWork(err, at) && !b.named && !b.home.inBackground() {

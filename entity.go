@@ -231,7 +231,7 @@ func (p operation) start(o *Orchestration, s *Section, e history.InstanceID, in 
 		call := &history.EntityOperationCalled{Target: e, Operation: p.name, Input: input, Section: s.id()}
 		o.h.Recall(call, recorded)
 		compareInput(o, call, inType)
-		return o.h.CallEntity(call, settled)
+		return o.h.CallEntity(call, f.watchChange(s, e, settled))
 	}
 	a.start()
 	return f

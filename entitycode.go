@@ -227,7 +227,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 		r.bytes += failure.Bytes()
 		return
 	}
-	r.batch.Results = append(r.batch.Results, history.OperationResult{Result: result})
+	r.batch.Results = append(r.batch.Results, history.OperationResult{Result: result, Changed: e.hasChanged()})
 	r.batch.Decided = append(r.batch.Decided, e.sent...)
 	r.info.NextID += int32(len(e.sent))
 	r.bytes += len(result) + e.sentBytes

@@ -76,6 +76,14 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 	return e.refuseLoss()
 }
 
+// hasChanged reports whether a successful operation has changed the state. One that only reads a new entity has not.
+func (e *EntityContext) hasChanged() bool {
+	if e.exists {
+		return e.deleted || e.encoded
+	}
+	return !e.deleted && e.encoded && !reflect.ValueOf(e.value).Elem().IsZero()
+}
+
 // refuseLoss leaves the operation to other code if this one does not know all of the state. Leaders may overrule a second
 // choice after a time, but never an unfit state.
 func (e *EntityContext) refuseLoss() error {

@@ -22,6 +22,8 @@ type standingStep struct {
 	by *branch
 	// release says that it needs no undo any more.
 	release func()
+	// check is set once it is named as a [looseEnd].
+	check *check
 }
 
 // keepInForce tells the engine of the newest steps, as far as it does not know them.
@@ -71,6 +73,7 @@ func (step *sagaStep) stand(o *Orchestration, release func()) {
 	o.standing[standing] = nextMoment()
 	standing.release = func() {
 		delete(o.standing, standing)
+		o.withdraw(standing.check)
 		release()
 	}
 }

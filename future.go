@@ -63,7 +63,10 @@ func (f *future) isDone() bool {
 // and the orchestrator has not looked at it, the next future of that name gets it.
 //
 // A sub-orchestration is asked to end, and may clean up. Await then waits for its outcome.
-func (f Future[T]) Cancel(o *Orchestration) { f.of(o).end(ErrCanceled, "") }
+func (f Future[T]) Cancel(o *Orchestration) {
+	f.of(o).unwanted = true
+	f.f.end(ErrCanceled, "")
+}
 
 func (f Future[T]) of(o *Orchestration) *future { return f.f.of(o) }
 
@@ -85,7 +88,7 @@ func (f *future) look() error {
 	f.read()
 	f.see()
 	if f.err != nil {
-		return f.trail.explain(f.err)
+		return f.handOver(f.trail.explain(f.err))
 	}
 	if f.arrival != nil {
 		f.o.h.TakeTags(f.arrival)
@@ -190,6 +193,13 @@ type future struct {
 	check    *check
 	taskID   int32
 	noEffect bool
+	// isCall is true for an activity, a sub-orchestration or an operation, except under the old rules.
+	isCall bool
+	// unwanted is true if the code has canceled or undone it, or it has lost a race. Then its failure does not matter.
+	unwanted bool
+	// One of these is set if it has failed or was refused; see [looseEnd].
+	looseEnd *looseEnd
+	refusal  *refusedCleanup
 
 	// step has the decisions of a step of a saga.
 	step  *engine.SagaStep
@@ -234,6 +244,9 @@ func (f *future) settle(result history.Payload, err error) {
 	}
 	if f.arrival == nil || err != nil {
 		f.o.scope.remove(f)
+	}
+	if err != nil && f.isCall && !f.aborted {
+		f.noteFailure()
 	}
 	waiters := f.waiters
 	f.waiters = nil

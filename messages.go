@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
@@ -398,15 +399,22 @@ func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
 	if o.section != nil && o.section.locks(s.Target) {
 		o.awaitOtherSection()
 	}
-	if err := errors.Join(o.maySend(), o.stepError(o.section.checkSignal(s.Target), o.here().scope.cleansUp())); err != nil {
+	refused, err := o.send(operation{name: s.Operation}.what(s.Target))
+	if err = errors.Join(err, o.stepError(o.section.checkSignal(s.Target), o.here().scope.cleansUp())); err != nil {
+		if refused != nil {
+			refused.err = err
+		}
 		return err
+	}
+	if o.here().scope.inUndo() {
+		o.undoChange(nil, s.Target)
 	}
 	o.h.SignalEntity(s)
 	return nil
 }
 
 func (o *Orchestration) sendEvent(e *history.EventSent) error {
-	if err := o.maySend(); err != nil {
+	if _, err := o.send("event " + strconv.Quote(e.Name)); err != nil {
 		return err
 	}
 	o.h.SendEvent(e)
@@ -414,7 +422,7 @@ func (o *Orchestration) sendEvent(e *history.EventSent) error {
 }
 
 func (o *Orchestration) startDetached(child *history.SubOrchestrationInstanceCreated) error {
-	if err := o.maySend(); err != nil {
+	if _, err := o.send("orchestration " + strconv.Quote(child.Name)); err != nil {
 		return err
 	}
 	o.h.StartDetached(child)

@@ -67,6 +67,8 @@ type running struct {
 	checks map[*check]moment
 	// standing has the steps that sagas would undo. The old rules do not fill it.
 	standing map[*standingStep]moment
+	// halfDone has the named changes of critical sections that have failed, by entity. A saga may still undo them.
+	halfDone map[history.InstanceID][]*check
 	// failed is true once the error of the run is final.
 	failed bool
 	// straggling has the sagas that got further steps after their undo had begun.

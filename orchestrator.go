@@ -84,6 +84,9 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 		} else if o.continues && h.Corrected(patches.MustReturn) {
 			err = errNotReturned
 		}
+		if err != nil {
+			o.nameStandingSteps()
+		}
 		if err = o.withChecks(o.withCause(o.root, err), 0); err != nil {
 			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !o.hasFailedCleanup(err) {
 				h.EndAsCanceled()

@@ -170,6 +170,9 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			o.h.YieldToOlder(f.arrival)
 		} else if f.take() {
 			f.see()
+			for _, other := range futures {
+				other.unwanted = !other.seen
+			}
 			return winner, nil
 		}
 	}

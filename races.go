@@ -54,7 +54,7 @@ func (o *Orchestration) race(cases []Awaitable) (int, error) {
 // dropLosers cancels the futures whose outcome the code has not got, and waits for them.
 func (o *Orchestration) dropLosers(futures []*future) {
 	for _, f := range futures {
-		switch f.lost = !f.done; {
+		switch f.lost, f.unwanted = !f.done, !f.seen; {
 		case f.done && f.begun && f.err == nil && !f.seen:
 			f.askForCheck(history.UnseenSuccess)
 		case o.scope.err != nil:

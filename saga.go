@@ -247,9 +247,12 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
 			leaveSteps(s.keeper, s.steps)
-		} else {
-			releaseSteps(s.steps...)
+			return
 		}
+		if *err == nil && len(s.steps) > 0 {
+			s.noteSuccess(o)
+		}
+		releaseSteps(s.steps...)
 		return
 	}
 	if len(s.steps) == 0 {
@@ -368,7 +371,7 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 				f.end(errReturned, errReturned.Reason)
 			}
 			o.wait(func() bool { return f.done })
-			f.seen, futures = true, append(futures, f) // the undo settles it, whatever its outcome is
+			f.seen, f.unwanted, futures = true, true, append(futures, f) // the undo settles it, whatever its outcome is
 		}
 	}
 	awaitEnd(o, s.grace(o), futures)

@@ -167,7 +167,7 @@ func (s *Saga) nameLateSuccesses(o *Orchestration) {
 // nameUnseenFailures names the steps that a saga lacks although it has succeeded, unless the code knows that.
 func (s *Saga) nameUnseenFailures() {
 	for _, step := range s.steps {
-		if f := step.future; f != nil && f.err != nil && !f.seen && f.check == nil && (f.canceled == nil || f.owed) {
+		if f := step.future; f != nil && f.err != nil && !f.seen && (f.check == nil || f.check.looseEnd) && (f.canceled == nil || f.owed) {
 			f.askForCheck(history.UnseenFailure)
 		}
 	}

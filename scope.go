@@ -104,6 +104,19 @@ func (o *Orchestration) maySend() error {
 	return nil
 }
 
+// send is [Orchestration.maySend] for a message with that name. A refused one may be a cleanup.
+func (o *Orchestration) send(what string) (*refusedCleanup, error) {
+	o, b := o.here(), o.branch()
+	var refused *refusedCleanup
+	if err := o.scope.whyNoStep(b); err == nil {
+		b.acts(what)
+	} else if !o.hasOldRules() && !o.h.ReadOnly() {
+		refused = o.noteRefusal(what, err, nil)
+		b.hearsOf(err, what)
+	}
+	return refused, o.maySend()
+}
+
 // refuse returns a cancellation, for a step or a wait that fails because of it.
 func (r *running) refuse(err error, at stage) error {
 	r.h.Refuse()

@@ -43,6 +43,8 @@ type scope struct {
 	calls int
 	// handlers remove the update handlers of the scope.
 	handlers []func()
+	// looseEnds is only filled in a block or a section.
+	looseEnds map[*looseEnd]moment
 }
 
 func newScope(parent *scope, opener *branch) *scope {
@@ -132,6 +134,8 @@ func (s *scope) inBackgroundOf(block *scope) bool {
 
 // inCanceled reports whether the scope or one around it is canceled, also behind a shield or a section.
 func (s *scope) inCanceled() bool { return s.find(func(s *scope) bool { return s.err != nil }) != nil }
+
+func (s *scope) inUndo() bool { return s.find(func(s *scope) bool { return s.undoes }) != nil }
 
 func (s *scope) shield() *scope { return s.find(func(s *scope) bool { return s.shielded }) }
 

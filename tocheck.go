@@ -23,6 +23,9 @@ type check struct {
 	by       *branch // whose step it is
 	// namedBy are errors that name it already.
 	namedBy []error
+	// looseEnd is true if a block has named it at its end. Only the final error of the run has such a step, and only in its
+	// text. So neither the code of the run nor that of its parent can decide anything by it.
+	looseEnd bool
 }
 
 // askForCheck names a step. namedBy is an error that does so, too, or nil.
@@ -55,10 +58,15 @@ func (f *future) askForCheck(cause history.CheckCause) {
 func (f *future) isExempt() bool { return f.noEffect || !f.hasUndo && f.o.scope.inBackground() }
 
 func (f *future) withdrawCheck() {
-	if f.check != nil {
-		f.check.withdraw()
-		delete(f.o.checks, f.check)
-		f.check = nil
+	f.o.withdraw(f.check)
+	f.check = nil
+}
+
+// withdraw takes a step off the list. c may be nil.
+func (r *running) withdraw(c *check) {
+	if c != nil {
+		c.withdraw()
+		delete(r.checks, c)
 	}
 }
 
@@ -69,6 +77,9 @@ func (f *future) see() {
 	}
 	if f.fired != 0 && !f.o.h.ReadOnly() {
 		f.o.branch().hearsOfTimer(f.fired)
+	}
+	if err, ok := f.canceled.(*CanceledError); ok && f.aborted && f.isCall && !f.o.h.ReadOnly() {
+		f.o.branch().hearsOf(err, f.what)
 	}
 	if f.seen = true; f.aborted && f.isMessage {
 		f.o.interrupt(f.canceled, f.o.branch().stageAt(f))
@@ -88,13 +99,14 @@ func (r *running) withChecks(err error, since moment) error {
 	more, known := &checkError{run: r}, searchable(err)
 	own, me := map[*check]moment{}, r.branch()
 	for c, named := range r.checks {
-		if since == 0 || named > since && c.by.worksSince(me, since) {
+		if since == 0 || !c.looseEnd && named > since && c.by.worksSince(me, since) {
 			own[c] = named
 		}
 	}
 	for _, c := range byAge(own) {
 		if !slices.ContainsFunc(c.namedBy, func(e error) bool { return errors.Is(known, e) }) {
 			more.steps, c.namedBy = append(more.steps, c.StepToCheck), append(c.namedBy, more)
+			more.inDoubt = more.inDoubt || !c.looseEnd
 		}
 	}
 	if more.steps == nil {
@@ -107,6 +119,8 @@ func (r *running) withChecks(err error, since moment) error {
 type checkError struct {
 	steps []history.StepToCheck
 	run   *running
+	// inDoubt is false if all steps are loose ends.
+	inDoubt bool
 }
 
 // Error implements error.
@@ -124,7 +138,7 @@ func (e *checkError) Error() string {
 // Unwrap tells the caller of the run that it may have had an effect, although it has failed. The run's own code must not
 // branch on that: a release with [NoEffect] or another grace names other steps.
 func (e *checkError) Unwrap() error {
-	if e.run.failed {
+	if e.run.failed && e.inDoubt {
 		return ErrOutcomeUnknown
 	}
 	return nil

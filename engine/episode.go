@@ -65,6 +65,7 @@ func (x *Execution) apply(e history.Event) {
 	case *history.SubOrchestrationInstanceFailed:
 		x.childEnded(e, b.TaskID, nil, orUnknown(b.Failure, "sub-orchestration"))
 	case *history.EntityOperationCompleted:
+		x.noteChange(b.TaskID, e)
 		x.settle(b.TaskID, callPromise, b.Result, nil)
 	case *history.EntityOperationFailed:
 		x.settle(b.TaskID, callPromise, nil, orUnknown(b.Failure, "operation"))

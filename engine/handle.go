@@ -28,6 +28,8 @@ type Promise struct {
 	Strays []history.Stray
 	// Repeated is true if an activity has succeeded, and the function of an earlier attempt may still run.
 	Repeated bool
+	// Changed is true if an operation in a critical section is known to have changed its entity.
+	Changed bool
 	// QueueAge is that of a child that has failed in a queue.
 	QueueAge history.QueueAge
 	// ScheduleToClose is that of an activity as the history has it. The code may have changed since.

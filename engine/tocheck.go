@@ -2,8 +2,11 @@ package engine
 
 import (
 	"container/list"
+	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -12,6 +15,30 @@ import (
 // Further calls of withdraw do nothing.
 func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
 	return h.x.toCheck.add(step)
+}
+
+// InCallback reports whether the function that has called into this module was itself called by this module, like that of
+// a block. Unlike [Handle.InProgram], it must not lead to a decision.
+func (h *Handle) InCallback() bool {
+	users := 0
+	frames(func(f runtime.Frame) bool {
+		if !isUsers(f) {
+			return users == 0 || strings.HasPrefix(f.Function, "runtime.")
+		}
+		users++
+		return users == 1
+	})
+	return users == 1
+}
+
+// noteChange sets [Promise].Changed for the result of an operation.
+func (x *Execution) noteChange(id int32, result history.Event) {
+	if p := x.pending[id]; p != nil && result.HasNote() {
+		note, err := result.Note()
+		if p.Changed = note.Changed; err != nil {
+			x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
+		}
+	}
 }
 
 // stepList has steps in the order in which they were added. No method costs more if there are many.

@@ -74,4 +74,6 @@ type Batch struct {
 type OperationResult struct {
 	Result  Payload
 	Failure *Failure
+	// Changed is true if Go code has changed the state. Clients are not told; see [Note].Changed.
+	Changed bool `json:"-" msgpack:"-"`
 }

@@ -84,6 +84,9 @@ type Note struct {
 	Overdue time.Duration
 	// Overrun is set on the [ExecutionCancelRequested] for a run that has exceeded a limit.
 	Overrun bool
+	// Changed is set on the result of an operation in a critical section if it has changed the state of its entity.
+	// Entities of other SDKs, and of Go code up to release 0.6, do not tell.
+	Changed bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -250,7 +253,7 @@ func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
-		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun))
+		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -293,6 +296,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Unlisted)
 	pack.Number(c, &n.Overdue)
 	c.Bool(&n.Overrun)
+	c.Bool(&n.Changed)
 }
 
 // bodyField stores a body that may be nil.

@@ -55,6 +55,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb18260100dc0021c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c3":       {Unlisted: true},
 		"a2bb18270100dc0022c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c205":     {Overdue: 5},
 		"a2bb18280100dc0023c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c3":   {Overrun: true},
+		"a2bb18290100dc0024c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c3": {Changed: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                             {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

@@ -56,11 +56,11 @@ const (
 	// UnseenSuccess: the step has succeeded after a cancellation or a lost race, or before a forced end, and the code
 	// has not dealt with that.
 	UnseenSuccess CheckCause = "unseen-success"
-	// UnseenFailure: the step of a saga has failed, and the saga has succeeded without a look at that.
+	// UnseenFailure: the step has failed, and its block or its saga has succeeded without a look at that.
 	UnseenFailure CheckCause = "unseen-failure"
-	// Unfinished: the work should have finished, but was canceled.
+	// Unfinished: the work should have finished, but was canceled. It may be a cleanup that never began.
 	Unfinished CheckCause = "unfinished"
-	// NotUndone: the step may be in force, although its saga has failed.
+	// NotUndone: the step may be in force, although its saga or its critical section has failed.
 	NotUndone CheckCause = "not-undone"
 )
 
@@ -78,7 +78,7 @@ func (s StepToCheck) String() string {
 	case UnseenSuccess:
 		return s.Step + " succeeded although it was no longer wanted"
 	case UnseenFailure:
-		return s.Step + " failed, but its saga has succeeded"
+		return s.Step + " failed, and the code never looked at its error"
 	case Unfinished:
 		return s.Step + " was canceled before it had finished"
 	case NotUndone:

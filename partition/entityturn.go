@@ -54,7 +54,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 	r.Updated, r.Entity.Modified = t.Began, t.Began
 	for i, m := range t.Messages {
 		if call, ok := m.Event.Body.(*history.EntityOperationCalled); ok && call.Caller != nil {
-			fx.Sent = append(fx.Sent, replyMessage(a, r, call.Caller, t.Batch.Results[i]))
+			fx.Sent = append(fx.Sent, replyMessage(a, r, call, t.Batch.Results[i]))
 		}
 		if reply := ReplyToClient(m.Event.Body, t.Batch.Results[i]); reply != nil {
 			if err := RecordReply(s, a, ByMinute, r.StartedAs(), reply, false); err != nil {
@@ -84,12 +84,17 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 }
 
 // replyMessage sends a caller the outcome of its operation.
-func replyMessage(a Address, r *Record, to *history.ParentInstance, result history.OperationResult) OutboxMessage {
+func replyMessage(a Address, r *Record, call *history.EntityOperationCalled, result history.OperationResult) OutboxMessage {
+	to := call.Caller
 	var body history.Body = &history.EntityOperationCompleted{TaskID: to.TaskID, Result: result.Result}
 	if result.Failure != nil {
 		body = &history.EntityOperationFailed{TaskID: to.TaskID, Failure: result.Failure}
 	}
-	return messageTo(a, r, to.Instance, to.Execution, body)
+	m := messageTo(a, r, to.Instance, to.Execution, body)
+	if result.Changed && call.Section != history.NoID {
+		m.Event.Extra = history.Note{Changed: true}.Extra()
+	}
+	return m
 }
 
 // acceptCall remembers that the call of a client waits in the inbox. Such a call is remembered like an [Update].

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -97,12 +98,17 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	return a, nil
 }
 
+// changedNote carries [history.OperationResult].Changed. Nodes of release 0.6 ignore it.
+var changedNote = history.Note{Changed: true}.Extra()
+
 func answerOf(b history.Batch) OperationsAnswer {
 	results := make([]history.Event, len(b.Results))
 	for i, r := range b.Results {
 		results[i] = history.Event{ID: history.NoID, Body: &history.EntityOperationCompleted{Result: r.Result}}
 		if r.Failure != nil {
 			results[i].Body = &history.EntityOperationFailed{Failure: r.Failure}
+		} else if r.Changed {
+			results[i].Extra = changedNote
 		}
 	}
 	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided), KeepsWriter: b.KeepsWriter, KeepsEvents: b.KeepsEvents}
@@ -121,7 +127,7 @@ func (a OperationsAnswer) batch() (history.Batch, error) {
 	for _, e := range results {
 		switch r := e.Body.(type) {
 		case *history.EntityOperationCompleted:
-			b.Results = append(b.Results, history.OperationResult{Result: r.Result})
+			b.Results = append(b.Results, history.OperationResult{Result: r.Result, Changed: bytes.Equal(e.Extra, changedNote)})
 		case *history.EntityOperationFailed:
 			b.Results = append(b.Results, history.OperationResult{Failure: r.Failure})
 		default:

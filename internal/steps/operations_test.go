@@ -13,6 +13,7 @@ import (
 func TestOperationsOnTheWire(t *testing.T) {
 	for _, want := range []history.Batch{
 		{Results: []history.OperationResult{{}}},
+		{Results: []history.OperationResult{{Changed: true}}},
 		{State: history.Payload{}, Results: []history.OperationResult{{Result: history.Payload{}}, {Failure: &history.Failure{Message: "no"}}},
 			Decided: []history.Event{{ID: 7, Body: &history.EventSent{Instance: "i", Name: "e"}}}},
 	} {

@@ -107,7 +107,7 @@ func TestRulesTogether(t *testing.T) {
 			return failAfter(o, time.Second)
 		}, end: "Failed 1m1s outcome_unknown+declined", effects: "money pack money", toCheck: late},
 		"pending step fails": {code: inSaga(func(o *orch, s *reprise.Saga) error { reprise.Step(o, s, Declining, Undo, "room"); return nil }),
-			end: "Completed 10s", effects: "pay", toCheck: `activity "declining" failed, but its saga has succeeded`},
+			end: "Completed 10s", effects: "pay", toCheck: `activity "declining" failed, and the code never looked at its error`},
 		"checks of a neighbour": {code: func(o *orch) error {
 			o.Go(func(o *orch) { _, _ = reprise.WithTimeout(o, time.Second, Heeding.Start(o, "other")) })
 			return say(o, kinds(inSaga(func(o *orch, _ *reprise.Saga) error { return failAfter(o, 2*time.Second) })(o)))
