@@ -44,10 +44,16 @@ func ExampleCritical() {
 		return *balance, nil
 	})
 	reprise.Bind(registry, transfer, func(o *reprise.Orchestration, amount int) (balance int, err error) {
-		err = reprise.Critical(o, reprise.Lock(ann, bob), func(s *reprise.Section) error {
+		err = reprise.Critical(o, reprise.Lock(ann, bob), func(s *reprise.Section) (err error) {
+			var saga reprise.Saga // a section that fails is not rolled back
+			defer saga.Compensate(o, &err)
 			if _, err := reprise.Do(s, ann, add, -amount); err != nil {
 				return err
 			}
+			saga.OnFailure(o, "the withdrawal", func(*reprise.Orchestration) error {
+				_, err := reprise.Do(s, ann, add, amount)
+				return err
+			})
 			balance, err = reprise.Do(s, bob, add, amount)
 			return err
 		})

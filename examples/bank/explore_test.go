@@ -32,3 +32,19 @@ func TestExplore(t *testing.T) {
 		x.Equal(balances, map[bool]string{true: "[70 30]", false: "[100 0]"}[ok])
 	})
 }
+
+func TestTransferToAClosedAccountLosesNothing(t *testing.T) {
+	exploretest.Run(t, func(x *exploretest.Trial) {
+		bind(x.Registry, outside.World{})
+		x.Start()
+		_, err := client.CallEntity(x.Context(), x.Client, Account.Key("ann"), Deposit, 100)
+		x.Must(err)
+		_, err = client.CallEntity(x.Context(), x.Client, Account.Key("bob"), Close, reprise.None{})
+		x.Must(err)
+		_, ok := exploretest.Execute(x, Move, Transfer{"ann", "bob", 30}, ErrClosed)
+		x.Equal(ok, "false")
+		cents, err := client.CallEntity(x.Context(), x.Client, Account.Key("ann"), Balance, reprise.None{})
+		x.Must(err)
+		x.Equal(cents, "100")
+	})
+}

@@ -11,7 +11,10 @@ import (
 )
 
 type (
-	Acct     struct{ Balance int }
+	Acct struct {
+		Balance int
+		Closed  bool `json:",omitzero"`
+	}
 	Transfer struct {
 		From, To string
 		Amount   int
@@ -23,19 +26,27 @@ var (
 	Deposit  = reprise.NewOperation[int, int](Account, "deposit")
 	Withdraw = reprise.NewOperation[int, int](Account, "withdraw")
 	Balance  = reprise.NewOperation[reprise.None, int](Account, "balance")
+	Close    = reprise.NewOperation[reprise.None, reprise.None](Account, "close")
 
 	Move  = reprise.NewOrchestrator[Transfer, reprise.None]("bank.transfer")
 	Audit = reprise.NewOrchestrator[[]string, int]("bank.audit")
 
 	ErrNoFunds = reprise.NewError("bank.no_funds", "insufficient funds")
+	ErrClosed  = reprise.NewError("bank.closed", "the account is closed")
 )
 
-func deposit(_ *reprise.EntityContext, a *Acct, amount int) (int, error) {
+func deposit(e *reprise.EntityContext, a *Acct, amount int) (int, error) {
+	if a.Closed {
+		return 0, fmt.Errorf("%s: %w", e.Key(), ErrClosed)
+	}
 	a.Balance += amount
 	return a.Balance, nil
 }
 
 func withdraw(e *reprise.EntityContext, a *Acct, amount int) (int, error) {
+	if a.Closed { // it could not take the money back
+		return 0, fmt.Errorf("%s: %w", e.Key(), ErrClosed)
+	}
 	if a.Balance -= amount; a.Balance < 0 { // with an error, the state stays as it was
 		return 0, fmt.Errorf("%s: %w", e.Key(), ErrNoFunds)
 	}
@@ -44,13 +55,24 @@ func withdraw(e *reprise.EntityContext, a *Acct, amount int) (int, error) {
 
 func balance(_ *reprise.EntityContext, a *Acct, _ reprise.None) (int, error) { return a.Balance, nil }
 
+func closeAccount(_ *reprise.EntityContext, a *Acct, _ reprise.None) (reprise.None, error) {
+	a.Closed = true
+	return reprise.None{}, nil
+}
+
 func transfer(o *reprise.Orchestration, t Transfer) error {
 	from, to := Account.Key(t.From), Account.Key(t.To)
-	return reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) error {
+	return reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
 		if _, err := reprise.Do(s, from, Withdraw, t.Amount); err != nil {
-			return err // neither account has changed
+			return err
 		}
-		_, err := reprise.Do(s, to, Deposit, t.Amount)
+		saga.OnFailure(o, "the withdrawal", func(*reprise.Orchestration) error {
+			_, err := reprise.Do(s, from, Deposit, t.Amount)
+			return err
+		})
+		_, err = reprise.Do(s, to, Deposit, t.Amount) // fails if that account is closed
 		return err
 	})
 }
@@ -78,6 +100,7 @@ func bind(r *reprise.Registry, _ outside.World) {
 	reprise.Bind(r, Deposit, deposit)
 	reprise.Bind(r, Withdraw, withdraw)
 	reprise.Bind(r, Balance, balance)
+	reprise.Bind(r, Close, closeAccount)
 	reprise.Bind(r, Move, reprise.NoOutput(transfer))
 	reprise.Bind(r, Audit, audit)
 }

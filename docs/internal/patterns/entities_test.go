@@ -27,11 +27,16 @@ func withdraw(e *reprise.EntityContext, balance *int, cents int) (int, error) {
 	return *balance, nil
 }
 
+var errClosed = reprise.NewError("closed", "the account is closed")
+
 // accounts starts a node on which Alice has 5000. It returns a function that reads her balance and Bob's.
 func accounts(x *exploretest.Trial) func() []int {
 	registry := x.Registry
 	reprise.Bind(registry, Withdraw, withdraw)
 	reprise.Bind(registry, Deposit, func(e *reprise.EntityContext, balance *int, cents int) (int, error) {
+		if e.Key() == "closed" {
+			return 0, errClosed
+		}
 		return withdraw(e, balance, -cents)
 	})
 	x.Start()
@@ -56,13 +61,20 @@ func TestWithdraw(t *testing.T) {
 	})
 }
 
-func transfer(o *reprise.Orchestration, cents int) (none, error) {
-	from, to := Account.Key("alice"), Account.Key("bob")
-	err := reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) error {
+func transfer(o *reprise.Orchestration, receiver string) (none, error) {
+	const cents = 10
+	from, to := Account.Key("alice"), Account.Key(receiver)
+	err := reprise.Critical(o, reprise.Lock(from, to), func(s *reprise.Section) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
 		if _, err := reprise.Do(s, from, Withdraw, cents); err != nil {
 			return err
 		}
-		_, err := reprise.Do(s, to, Deposit, cents)
+		saga.OnFailure(o, "the withdrawal", func(*reprise.Orchestration) error {
+			_, err := reprise.Do(s, from, Deposit, cents)
+			return err
+		})
+		_, err = reprise.Do(s, to, Deposit, cents) // fails if that account is closed
 		return err
 	})
 	return none{}, err
@@ -72,8 +84,22 @@ func TestTransfer(t *testing.T) {
 	exploretest.Run(t, func(x *exploretest.Trial) {
 		move := exploretest.Program(x, transfer)
 		balances := accounts(x)
-		_, ok := exploretest.Execute(x, move, 10)
+		_, ok := exploretest.Execute(x, move, "bob")
 		x.Equal(balances(), map[bool]string{true: "[4990 10]", false: "[5000 0]"}[ok])
+	})
+}
+
+func TestTransferToAClosedAccount(t *testing.T) {
+	exploretest.Run(t, func(x *exploretest.Trial) {
+		move := exploretest.Program(x, transfer)
+		balances := accounts(x)
+		_, ok := exploretest.Execute(x, move, "closed", errClosed)
+		x.Equal(ok, "false")
+		x.Equal(balances(), "[5000 0]")
+		in, err := x.Client.Status(x.Context(), exploretest.ID)
+		if x.Must(err); !x.Disturbed() {
+			x.Equal(in.ToCheck, "[]")
+		}
 	})
 }
 
