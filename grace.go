@@ -195,7 +195,7 @@ func (a *attempts) noteEnd(p *engine.Promise) *history.Failure {
 		t.last.left = a.o.h.Now()
 	} else if a.mayRunOn(f) {
 		if t.last.left = a.o.h.Now(); t.last.Local && f.Type == history.FailureTimeout {
-			t.last.left = t.last.left.Add(a.localTimeout) // the clock has stood still meanwhile
+			t.last.left = t.last.left.Add(a.localTimeout) // in older histories, the clock has stood still meanwhile
 		}
 	}
 	for _, s := range p.Strays {

@@ -285,7 +285,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	first, oldPosition := x.historyEvents == 0, x.position
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
-	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0
+	x.refusal, x.pause.upToLocal, x.pause.noteBytes, x.pause.localTime = "", nil, 0, 0
 	if x.err != nil {
 		return x.saveLocal(upToLocal, arrived)
 	}

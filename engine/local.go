@@ -26,6 +26,8 @@ type LocalTask struct {
 	// The runner calls it before it returns. RunLocal then sets Repeated, also on replay.
 	NoteRepeat func()
 	Repeated   bool
+	// NoteTime says how long the attempt has taken. The runner calls it before it returns.
+	NoteTime func(time.Duration)
 	// Uncommitted is set if a crash could give the ID to another call. The runner must not hand the key out then,
 	// but return [ErrCommitFirst].
 	Uncommitted bool
@@ -138,6 +140,7 @@ func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	err := errNoLocalRunner
 	if x.locals != nil {
 		task.Trace, task.Publish = x.started.Trace.Task(x.self.Execution, task.ID), x.publish
+		task.NoteTime = func(d time.Duration) { x.pause.localTime += d }
 		run.Result, run.Failure, err = x.locals(task)
 	}
 	if err != nil && !errors.Is(err, ErrCommitFirst) {

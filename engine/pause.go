@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // An episode runs before its events are committed. After a crash, the code may get them in another order, and decide
 // something else. So the execution pauses before a local activity whose effect must stay tied to its call: the episode
@@ -18,6 +22,8 @@ type pause struct {
 	committed bool
 	// noteBytes is the size of the notes of the local attempts in this episode.
 	noteBytes int
+	// localTime is how long those attempts have taken.
+	localTime time.Duration
 	// look is the patch of the pause, if that is for a look; see looks.go. fetched has the looks that have got all their
 	// events since the last wait or local activity.
 	look    string
@@ -27,6 +33,10 @@ type pause struct {
 // Above maxNoteBytes, the next local activity pauses, too. Recorded inputs must not make an episode too large,
 // and items of streams must not stay in memory while it waits.
 const maxNoteBytes = 1 << 20
+
+// maxClockLag is how much time local activities may take in one episode before it pauses behind one. The clock is set only
+// when an episode begins, and a sleep or a time limit counts from that. A lower bound would cost more commits.
+const maxClockLag = 10 * time.Millisecond
 
 // CommitBeforeLocal makes each attempt of the next local activity wait until all that led to it is committed.
 func (h *Handle) CommitBeforeLocal() {

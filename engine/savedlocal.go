@@ -10,9 +10,9 @@ import "github.com/reprise-run/reprise/history"
 // noActivity stands for the name in that pause.
 const noActivity = ""
 
-// afterLocal is called when an attempt has its decision.
+// afterLocal is called when an attempt has its decision. It also pauses to let the clock catch up; see [maxClockLag].
 func (h *Handle) afterLocal(task *LocalTask) {
-	if x := h.x; x.nextBeginsLocal(noActivity) || x.gate.closed && task.Announced && !x.replay.active {
+	if x := h.x; x.nextBeginsLocal(noActivity) || x.gate.closed && task.Announced && !x.replay.active || x.pause.localTime >= maxClockLag {
 		h.pauseBefore(noActivity)
 	} else if task.Announced && !x.replay.active {
 		x.pause.upToLocal = new(x.episodeSoFar())

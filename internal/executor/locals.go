@@ -21,7 +21,11 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 		if _, usesKey := e.useKeys.Load(task.Name); usesKey && task.Uncommitted || req.Tentative {
 			return nil, nil, engine.ErrCommitFirst
 		}
-		defer func(began time.Time) { kept.ran -= time.Since(began) }(time.Now()) // a replay does not run it
+		defer func(began time.Time) {
+			took := time.Since(began)
+			kept.ran -= took // a replay does not run it
+			task.NoteTime(took)
+		}(time.Now())
 		call := kept.local
 		kept.local = nil
 		if call == nil || !call.release() {

@@ -83,6 +83,9 @@ func TestSlowLocalActivityIsNotBlamedOnTheOrchestrator(t *testing.T) {
 		var logged strings.Builder
 		e := NewOrchestrators(r, Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 		newInstance("a", "caller").start(t, e)
+		if err := e.Close(t.Context()); err != nil { // the code has paused behind the slow activity
+			t.Fatal(err)
+		}
 		synctest.Wait()
 		if log := logged.String(); strings.Contains(log, "does not yield") || !strings.Contains(log, "activity=slow") {
 			t.Errorf("log: %.200s", log)
