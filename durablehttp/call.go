@@ -56,7 +56,7 @@ type exchange struct {
 // The server may have acted in these cases, and the status of the run then names the call as a step to check:
 //
 //   - An attempt had a connection, but got no complete response.
-//   - A gateway answered 502 or 504.
+//   - An attempt got a status from 500 on.
 //   - The server accepted or redirected the request, and something failed later, such as a poll or the decoding of
 //     the body.
 func Call(o *reprise.Orchestration, r Request) (Response, error) {
@@ -139,6 +139,8 @@ type call struct {
 	whole    door.CompoundCall
 	// unanswered is true if an attempt may have reached the server, and got no response. Then mayHaveActed is, too.
 	unanswered, mayHaveActed bool
+	// serverFailed is true if an attempt got a status from 500 on.
+	serverFailed bool
 }
 
 func (c *call) run() (Response, error) {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise"
@@ -38,6 +39,18 @@ func watchConnections(ctx context.Context, method string) (context.Context, func
 	}
 }
 
+// keepFromRepeating stops the transport from sending a request again by itself, which it does after a reused connection
+// has broken if it finds an idempotency key. The server may ignore the key, so only [Retry] decides on another attempt.
+// The transport looks for the canonical spelling, and servers accept any.
+func keepFromRepeating(h http.Header) {
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, ok := h[name]; ok {
+			delete(h, name)
+			h[strings.ToLower(name)] = values
+		}
+	}
+}
+
 // attempt sends the request once, and notes what the server may have done.
 func (c *call) attempt(x exchange) (Response, error) {
 	f := c.start(x, false)
@@ -48,11 +61,12 @@ func (c *call) attempt(x exchange) (Response, error) {
 	c.unanswered = c.whole.TakeOver(f) || errors.Is(err, reprise.ErrOutcomeUnknown) || c.unanswered
 	resp, err = responseOf(resp, err)
 	c.mayHaveActed = c.mayHaveActed || c.unanswered || err == nil && !declines(resp, x.URL)
+	c.serverFailed = c.serverFailed || err == nil && resp.Status >= 500
 	return resp, err
 }
 
-// declines reports whether a response says that the request for a URL had no effect. A gateway does not know that, and
-// neither does the target of a redirect.
+// declines reports whether a response says that the request for a URL has not succeeded. A gateway does not know that,
+// and neither does the target of a redirect.
 func declines(resp Response, url string) bool {
 	return resp.Status >= 400 && resp.Status != http.StatusBadGateway && resp.Status != http.StatusGatewayTimeout && resp.URL == url
 }
@@ -68,6 +82,9 @@ func (c *call) hidesEarlierAttempt(resp Response) bool {
 
 // conclude returns the error of the whole call. err may be nil.
 func (c *call) conclude(err error) error {
+	if err != nil && !c.mayHaveActed && c.serverFailed { // a server can fail after its change, and a proxy can give any status
+		c.mayHaveActed = c.whole.Corrected(patches.DoubtsServerErrors)
+	}
 	switch {
 	case err == nil || !c.mayHaveActed:
 		return err

@@ -42,7 +42,10 @@ func TestOutcomeIsUnknownIfTheServerMayHaveActed(t *testing.T) {
 		"poll fails":            {answers: []answer{accepted, status(401, "")}, unknown: true},
 		"polls end":             {answers: []answer{accepted, broken}, unknown: true},
 		"broken, then done":     {answers: []answer{broken, status(200, "1")}, succeeds: true},
-		"declined":              {answers: []answer{status(503, ""), status(402, "")}},
+		"server error":          {answers: []answer{status(500, "")}, unknown: true},
+		"timeout of a proxy":    {answers: []answer{status(524, "")}, unknown: true},
+		"busy, then declined":   {answers: []answer{status(503, ""), status(402, "")}, unknown: true},
+		"declined":              {answers: []answer{status(429, ""), status(402, "")}},
 		"never sent":            {answers: []answer{broken}, noToken: true},
 		"only reads":            {answers: []answer{broken}, get: true},
 	} {
@@ -112,5 +115,30 @@ func TestOutcomeOfAReadNeedsNoCheck(t *testing.T) {
 	})
 	if !errors.Is(err, reprise.ErrTimeout) || len(r.tasks) != 2 || len(r.toCheck) > 0 {
 		t.Errorf("got %v after %d attempts; the status names %v", err, len(r.tasks), r.toCheck)
+	}
+}
+
+func TestOneAttemptSendsOnceOnAReusedConnection(t *testing.T) {
+	for name, req := range map[string]Request{
+		"with a body": {Body: Body("100")},
+		"without one": {},
+		"its own key": {Header: http.Header{"Idempotency-Key": nil, "X-Idempotency-Key": {"mine"}}},
+	} {
+		s := serve(t, status(200, ""), hangUp, status(200, ""))
+		req.Method, req.URL, req.Retry = "POST", s.URL, Retry{Attempts: 1}
+		var err error
+		play(t, allowed(s), func(o *reprise.Orchestration) error {
+			if _, err := Call(o, req); err != nil {
+				return err
+			}
+			_, err = Call(o, req)
+			return nil
+		})
+		got := s.got()
+		if len(got) != 2 || !errors.Is(err, reprise.ErrOutcomeUnknown) {
+			t.Errorf("%s: two calls have sent %d requests; the second has returned %v", name, len(got), err)
+		} else if h := got[1].Header; h.Get("Idempotency-Key")+h.Get("X-Idempotency-Key") == "" {
+			t.Errorf("%s: the server got no key: %v", name, h)
+		}
 	}
 }

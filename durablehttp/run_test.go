@@ -72,6 +72,7 @@ func (r *run) execute(started *history.ExecutionStarted) *history.ExecutionCompl
 	for {
 		events := []history.Event{{ID: history.NoID, Time: r.now, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Time: r.now, Body: arrived}}
 		x := engine.New(program, engine.Identity{Hub: "default", Instance: "instance"})
+		x.SetFormatLevel(history.NewestLevel)
 		if err := x.Replay(recorded); err != nil {
 			r.t.Fatal(err)
 		}

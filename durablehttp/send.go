@@ -65,6 +65,7 @@ func (s *sender) send(ctx context.Context, x exchange) (Response, error) {
 func (s *sender) prepare(r *http.Request, x exchange, own *url.URL) error {
 	same := sameOrigin(own, r.URL)
 	r.Header = x.headerFor(r, same)
+	defer func() { keepFromRepeating(r.Header) }() // a token source may read or set the key
 	if x.TokenSource == "" {
 		return nil
 	}

@@ -136,7 +136,7 @@ func (s *scene) outcomeOf(e history.Event) []history.Body {
 	first := append(slices.Clip(s.failures), nil)[0]
 	switch e.Body.(type) {
 	case *history.TaskScheduled:
-		success, failure = &history.TaskCompleted{TaskID: e.ID}, &history.TaskFailed{TaskID: e.ID, Failure: first}
+		success, failure = &history.TaskCompleted{TaskID: e.ID, Result: s.result}, &history.TaskFailed{TaskID: e.ID, Failure: first}
 	case *history.EntityOperationCalled:
 		success, failure = &history.EntityOperationCompleted{TaskID: e.ID}, &history.EntityOperationFailed{TaskID: e.ID, Failure: first}
 	case *history.EntityLockRequested:
