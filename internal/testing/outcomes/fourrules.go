@@ -36,6 +36,7 @@ func (j judge) fourRules() {
 		default:
 			j.nothingAfter(r, r.job.Path, r.Completed, blockWaits)
 			j.namesDoubts(r)
+			j.looseEnds(r)
 		}
 	}
 }
@@ -93,15 +94,23 @@ func (j judge) blockEnd(r run, s Step, saw *sight) {
 	}
 }
 
-// owedWork checks that blocks which succeed let begun calls finish, and the work of the updates that they have accepted.
-func (j judge) owedWork(r run, s Step, saw *sight) {
+// amidSuccess reports whether all blocks around a step have succeeded, and none of them cancels work.
+func (j judge) amidSuccess(r run, s Step) bool {
 	if r.ID != j.root || r.Status != history.Completed || slices.Contains(j.met, Cancel) || j.steps.around(s.Path, Within, Impatient, Race, Select, Background) {
-		return
+		return false
 	}
 	for path, outer := range r.seen {
 		if under(s.Path, path) && j.steps[path].Steps != nil && (outer.is(failed) || outer.open()) {
-			return
+			return false
 		}
+	}
+	return true
+}
+
+// owedWork checks that blocks which succeed let begun calls finish, and the work of the updates that they have accepted.
+func (j judge) owedWork(r run, s Step, saw *sight) {
+	if !j.amidSuccess(r, s) {
+		return
 	}
 	if len(j.requestsOf(r, s)) > 0 && saw.is(canceled) && !s.has(attemptLimits...) {
 		j.complain(owedIsFinished, "%s had begun, and nothing around it has failed: %s", s.Path, saw.Error)

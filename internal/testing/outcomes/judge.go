@@ -64,6 +64,12 @@ const (
 	sectionFinishes  Rule = "an entered section finishes"
 )
 
+// Nothing ends quietly.
+const (
+	endIsNotQuiet  Rule = "the status names what the code has left undone without looking"
+	alarmHasReason Rule = "the status names no failure that the code has seen"
+)
+
 // Messages, order, expiry and streams, which the scenes check.
 const (
 	messageCountsOnce Rule = "an acknowledged message is received once, or shown as untaken"

@@ -68,6 +68,12 @@ var bugs = []plantedBug{
 		"f.settle(result, nil)", "if BUG && f.canceled != nil { f.settle(nil, f.canceled) }; f.settle(result, nil)", []Rule{callTellsOutcome}, nil},
 	{"an unknown outcome is not named", "calls.go",
 		"f.askForCheck(history.OutcomeUnknown)", "if !BUG { f.askForCheck(history.OutcomeUnknown) }", []Rule{doubtIsNamed}, nil},
+	{hidesFailure, "future.go",
+		"f.noteFailure()", "if !BUG { f.noteFailure() }", []Rule{endIsNotQuiet}, features{Careless}},
+	{hidesRefusal, "calls.go",
+		"f.refusal = o.noteRefusal(what, refusal, f)", "if !BUG { f.refusal = o.noteRefusal(what, refusal, f) }", []Rule{endIsNotQuiet}, features{Careless}},
+	{"a failure is named although the code has seen it", "looseends.go",
+		"if f.looseEnd.tie(); f.check", "if !BUG { f.looseEnd.tie() }; if f.check", []Rule{alarmHasReason}, features{Declined, Caught}},
 	{"a block does not wait for what it has canceled", "blocks.go",
 		"wait(s.isEmpty)", "if !BUG { wait(s.isEmpty) }", []Rule{blockWaits}, nil},
 	{"a finishing block refuses the work of an update", "blocks.go",
@@ -131,12 +137,16 @@ const (
 
 	holdsBackground = "a finishing block holds back a sleep in the background"
 	holdsHandler    = "a finishing block holds back a sleep for an update"
+
+	hidesFailure = "a failure that nobody awaited is not named"
+	hidesRefusal = "a refused cleanup is not named"
 )
 
 // programForBug has the programs for the bugs that few seeds meet, or none.
 var programForBug = map[string]Program{
 	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
 	holdsBackground: sleepsAfterTheReturn(Background), holdsHandler: sleepsAfterTheReturn(Handler),
+	hidesFailure: forgetsAFailure, hidesRefusal: apologizesLate,
 }
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
