@@ -58,7 +58,7 @@ func (c *Client) StartJob(ctx context.Context, f Filter, change Change, opts ...
 	if err := checkFilter(f); err != nil {
 		return "", 0, err
 	}
-	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change)}
+	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change.WithDefaults())}
 	for _, opt := range opts {
 		opt(req)
 	}

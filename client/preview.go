@@ -21,6 +21,7 @@ import (
 // A preview reserves nothing. The instance can move on before you act, and a limit of the task hub can still refuse
 // the change.
 func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Change) (history.Preview, error) {
+	change = change.WithDefaults()
 	what := c.reads(id, "preview", "preview %s of %q", change.Action, id)
 	what.long = change.Action == history.Rewind || change.Recursive // it reads a tree
 	req := &reprisev1.PreviewChangeRequest{InstanceId: string(id), Change: wire.FromChange(change)}

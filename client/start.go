@@ -142,35 +142,43 @@ func (s *starting) request() *durabletask.CreateInstanceRequest {
 	return req
 }
 
-// TerminateOption configures [Client.Terminate].
-type TerminateOption func(*durabletask.TerminateRequest)
+// FamilyOption says which sub-orchestrations [Client.Terminate] covers.
+type FamilyOption func(*familyOptions)
 
-// Recursive also terminates all sub-orchestrations of the instance, at any depth, even if
-// it has ended or does not wait for them. They have ended when the call returns without an
-// error. Detached orchestrations continue.
+type familyOptions struct{ withoutChildren bool }
+
+// WithoutChildren changes only the instance itself. Its sub-orchestrations run on.
+func WithoutChildren() FamilyOption {
+	return func(o *familyOptions) { o.withoutChildren = true }
+}
+
+func coversChildren(opts []FamilyOption) bool {
+	var o familyOptions
+	for _, opt := range opts {
+		opt(&o)
+	}
+	return !o.withoutChildren
+}
+
+// Terminate ends an instance without running its code. The reason, which may be nil,
+// becomes its output. An instance that has ended stays as it is, and that is not an error.
+// The error is [ErrNotFound] if there is no such instance.
+//
+// Unless [WithoutChildren] is given, it also terminates all sub-orchestrations, at any depth, even if the
+// instance has ended or does not wait for them. They have ended when the call returns without an error.
+// After an error, repeat it. Detached orchestrations continue.
 //
 // It also ends children that are still starting, and those from before a continue-as-new, a rewind, or a restart
 // under the same ID. It does not end:
 //
 //   - orchestrations that an entity has started, or another instance that has taken the ID of a child;
-//   - children of an earlier instance with this ID that was purged, or replaced by a start. "reprise terminate
-//     --recursive" counts them, and ends them if you select them with --parent;
+//   - children of an earlier instance with this ID that was purged, or replaced by a start after its end.
+//     "reprise terminate" counts them, and ends them if you select them with --parent;
 //   - descendants of a purged or replaced child, if the history that names this child is gone, too.
 //
-// With filters, "reprise terminate --recursive" begins only at open instances.
-func Recursive() TerminateOption {
-	return func(r *durabletask.TerminateRequest) { r.Recursive = true }
-}
-
-// Terminate ends an instance without running its code. The reason, which may be nil,
-// becomes its output. Sub-orchestrations continue, unless [Recursive] is given. An instance
-// that has ended stays as it is, and that is not an error. The error is [ErrNotFound] if
-// there is no such instance.
-func (c *Client) Terminate(ctx context.Context, id history.InstanceID, reason history.Payload, opts ...TerminateOption) error {
-	req := &durabletask.TerminateRequest{InstanceId: string(id), Output: wire.FromPayload(reason)}
-	for _, opt := range opts {
-		opt(req)
-	}
+// With filters, "reprise terminate" begins only at open instances.
+func (c *Client) Terminate(ctx context.Context, id history.InstanceID, reason history.Payload, opts ...FamilyOption) error {
+	req := &durabletask.TerminateRequest{InstanceId: string(id), Output: wire.FromPayload(reason), Recursive: coversChildren(opts)}
 	what := c.changes(id, "terminate", "terminate %q", id)
 	what.long = req.Recursive // it walks a tree
 	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.TerminateInstance, req)

@@ -128,13 +128,13 @@ func (h Handle[Out]) History(ctx context.Context) iter.Seq2[history.Event, error
 	return h.client.History(ctx, h.id, "")
 }
 
-// Terminate ends the instance without running its code; see [Client.Terminate].
-func (h Handle[Out]) Terminate(ctx context.Context, reason string) error {
+// Terminate ends the instance and its sub-orchestrations without running their code; see [Client.Terminate].
+func (h Handle[Out]) Terminate(ctx context.Context, reason string, opts ...FamilyOption) error {
 	payload, err := h.client.encode(reason, "reason to terminate %q", h.id)
 	if err != nil {
 		return err
 	}
-	return h.client.Terminate(ctx, h.id, payload)
+	return h.client.Terminate(ctx, h.id, payload, opts...)
 }
 
 // Outcome returns nil if the instance completed, and otherwise an *[EndedError].

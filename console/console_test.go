@@ -201,7 +201,7 @@ func TestActions(t *testing.T) {
 			{"id=a&action=restart", "replaces this one", "", ">Running<"},
 			{"id=a&action=cancel", "can clean up first", "", ">Canceled<"},
 			{"id=a&action=restart", "replaces this one", "", ">Running<"},
-			{"id=a&action=terminate&recursive=yes", "with children", "", ">Terminated<"},
+			{"id=a&action=terminate", "Leave the children out", "", ">Terminated<"},
 			{"id=a&action=purge", "deleted for good", "", "No instances yet"},
 			{"id=@board@1&operation=write", `"write" once`, `"hello"`, `"hello"`},
 			{"schedule=nightly&action=pause", "the latest one runs", "", ">Paused<"},

@@ -41,6 +41,11 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		} else {
 			p.Verb = fmt.Sprintf("Raise %q", change.Event)
 		}
+	case action.Family:
+		if change.WithoutChildren = variant("without-children", "Leave the children out", "Include the children"); change.WithoutChildren {
+			p.Verb += " without children"
+		}
+		change = change.WithDefaults()
 	case action.Recursive:
 		if change.Recursive = variant("recursive", "Include the children", "Leave the children out"); change.Recursive {
 			p.Verb += " with children"
@@ -97,7 +102,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 		if change.Reason != "" {
 			reason, _ = json.Marshal(change.Reason) // a string always has a JSON form
 		}
-		err = c.Terminate(ctx, id, reason, only(change.Recursive, client.Recursive())...)
+		err = c.Terminate(ctx, id, reason, only(change.WithoutChildren, client.WithoutChildren())...)
 	case history.Rewind:
 		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone, Guard: change.Guard})
 	case history.Restart:

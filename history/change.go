@@ -13,8 +13,10 @@ import (
 type Change struct {
 	Action Action
 	Reason string `json:",omitempty"`
-	// Recursive changes the sub-orchestrations, too. It is for [Terminate] and [Purge].
+	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. For [Terminate], the client sets it.
 	Recursive bool `json:",omitempty"`
+	// WithoutChildren lets the sub-orchestrations run on. It is for [Terminate].
+	WithoutChildren bool `json:"-" msgpack:"-"`
 	// Event and Data are the event for [Raise].
 	Event string  `json:",omitempty"`
 	Data  Payload `json:",omitempty"`
@@ -56,6 +58,12 @@ func JobActions() []Action {
 	return all
 }
 
+// WithDefaults returns the change that a caller means. A node, and a stored job, take Recursive as it is.
+func (c Change) WithDefaults() Change {
+	c.Recursive = c.Recursive || actions.Of(c.Action).Family && !c.WithoutChildren
+	return c
+}
+
 // Fits reports whether the change does something to an orchestration with the given status.
 func (c Change) Fits(s Status) bool {
 	if c.Action == RetryNow {
@@ -80,6 +88,10 @@ func (c Change) Validate() error {
 		return fmt.Errorf("%s takes no event", c.Action)
 	case !uses.Recursive && c.Recursive:
 		return fmt.Errorf("%s cannot change sub-orchestrations", c.Action)
+	case !uses.Family && c.WithoutChildren:
+		return fmt.Errorf("%s has no choice to leave the sub-orchestrations out", c.Action)
+	case c.Recursive && c.WithoutChildren:
+		return fmt.Errorf("%s cannot both change the sub-orchestrations and leave them out", c.Action)
 	case !uses.NewIDs && c.NewIDs:
 		return fmt.Errorf("%s takes no new IDs", c.Action)
 	case !uses.Undone && c.Undone != "":

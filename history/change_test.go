@@ -31,7 +31,7 @@ func TestChangeFitsStatus(t *testing.T) {
 func TestInvalidChanges(t *testing.T) {
 	for _, c := range []Change{
 		{}, {Action: "delete"}, {Action: Raise}, {Action: Cancel, Event: "go"}, {Action: Suspend, Data: Payload("1")},
-		{Action: Cancel, Recursive: true}, {Action: Purge, NewIDs: true},
+		{Action: Cancel, Recursive: true}, {Action: Cancel, WithoutChildren: true}, {Action: Terminate, Recursive: true, WithoutChildren: true}, {Action: Purge, NewIDs: true},
 	} {
 		if err := c.Validate(); err == nil {
 			t.Errorf("%+v is valid", c)

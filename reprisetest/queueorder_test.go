@@ -302,7 +302,7 @@ func TestNextRunWaitsForGrandchildren(t *testing.T) {
 		q.must(err)
 		q.start(onePerKey, "next")
 		q.want("top=Running")
-		q.must(q.c.Terminate(q.Context(), "top", nil, client.Recursive()))
+		q.must(q.c.Terminate(q.Context(), "top", nil))
 		q.want("next=queued")
 		_, err = q.c.Purge(q.Context(), "top")
 		q.must(err)

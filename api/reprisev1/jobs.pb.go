@@ -164,9 +164,11 @@ type Change struct {
 	// undone is redo or keep, for steps that a saga has undone. For rewind.
 	Undone string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
 	// guard has the decisions of a rewind.
-	Guard         *durabletask.RewindGuard `protobuf:"bytes,8,opt,name=guard,proto3" json:"guard,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Guard *durabletask.RewindGuard `protobuf:"bytes,8,opt,name=guard,proto3" json:"guard,omitempty"`
+	// without_children: the sub-orchestrations run on. A termination without recursive means the same.
+	WithoutChildren bool `protobuf:"varint,9,opt,name=without_children,json=withoutChildren,proto3" json:"without_children,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
@@ -253,6 +255,13 @@ func (x *Change) GetGuard() *durabletask.RewindGuard {
 		return x.Guard
 	}
 	return nil
+}
+
+func (x *Change) GetWithoutChildren() bool {
+	if x != nil {
+		return x.WithoutChildren
+	}
+	return false
 }
 
 type Job struct {
@@ -643,7 +652,7 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\bexpected\x18\x04 \x01(\x03R\bexpected\"C\n" +
 	"\x10StartJobResponse\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x18\n" +
-	"\amatched\x18\x02 \x01(\x03R\amatched\"\x89\x02\n" +
+	"\amatched\x18\x02 \x01(\x03R\amatched\"\xb4\x02\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
@@ -652,7 +661,8 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\x04data\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x04data\x12\x17\n" +
 	"\anew_ids\x18\x06 \x01(\bR\x06newIds\x12\x16\n" +
 	"\x06undone\x18\a \x01(\tR\x06undone\x129\n" +
-	"\x05guard\x18\b \x01(\v2#.reprise.durabletask.v1.RewindGuardR\x05guard\"\xd2\x04\n" +
+	"\x05guard\x18\b \x01(\v2#.reprise.durabletask.v1.RewindGuardR\x05guard\x12)\n" +
+	"\x10without_children\x18\t \x01(\bR\x0fwithoutChildren\"\xd2\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06filter\x18\x02 \x01(\v2\x1a.reprise.v1.InstanceFilterR\x06filter\x12*\n" +

@@ -35,6 +35,7 @@ x-shared:
   - &release {name: release, in: query, schema: {type: string}, description: "A release of your code that has run a turn, an attempt or a child of the instance."}
   - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
+  - &recursive {name: recursive, in: query, schema: {type: boolean, default: true}, description: "Cover the sub-orchestrations, too."}
   - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
   - &from {name: from, in: query, schema: {type: string}, description: The number or the name of the failed step or expired wait to which the run goes back.}
   - &runAgain {name: run-again, in: query, schema: &texts {type: array, items: {type: string}}, description: Failed or undone steps that run without waiting for later steps.}
@@ -244,7 +245,7 @@ paths:
       operationId: terminate
       summary: Terminate an instance
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *reason]
+      parameters: [*instanceId, *taskHub, *connection, *reason, *recursive]
       responses: *steered
   /instances/{instanceId}/suspend:
     post:

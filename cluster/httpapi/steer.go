@@ -10,10 +10,24 @@ import (
 )
 
 func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
-	if err := h.refuseEnded(ctx, c); err != nil {
+	req := leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason()), Recurse: c.query.flag("recursive", true)}
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
+	in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref})
+	if err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Terminate(ctx, leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason())})
+	// A request that has failed may have left children, so its repetition ends them before it is refused.
+	if !in.Status.Ended() || in.Status == history.Terminated && req.Recurse {
+		if err := h.node.Terminate(ctx, req); err != nil {
+			return answer{}, err
+		}
+	}
+	if in.Status.Ended() {
+		return answer{}, endedError(in)
+	}
+	return accepted, nil
 }
 
 func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
@@ -37,7 +51,11 @@ func (c *call) reason() string { return c.query.text("reason") }
 func (h *Handler) refuseEnded(ctx context.Context, c *call, except ...history.Status) error {
 	in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref})
 	if err == nil && in.Status.Ended() && !slices.Contains(except, in.Status) {
-		return fmt.Errorf("%w: it is %s", leader.ErrEnded, in.Status)
+		return endedError(in)
 	}
 	return err
+}
+
+func endedError(in leader.Instance) error {
+	return fmt.Errorf("%w: it is %s", leader.ErrEnded, in.Status)
 }

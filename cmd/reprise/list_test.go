@@ -42,7 +42,7 @@ func (lists) CountInstances(_ context.Context, q cluster.CountQuery) (cluster.In
 		return cluster.InstanceCounts{Groups: map[string]int64{"event:approved": 3, "timer": 1}}, nil
 	case f.Name == "boat":
 		return cluster.InstanceCounts{Groups: map[string]int64{"Completed": 2, "Failed": 1}}, nil
-	case f.Name == "shiip", f.Name == "ship":
+	case f.Name == "shiip", f.Name == "ship", f.Parent == "live", f.Parent == "failed":
 		return cluster.InstanceCounts{}, nil
 	case q.By == history.GroupByName:
 		return cluster.InstanceCounts{Groups: map[string]int64{"ship": 8}}, nil

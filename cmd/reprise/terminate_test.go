@@ -43,17 +43,17 @@ func TestTerminateNamesChildrenOfAnEarlierInstance(t *testing.T) {
 	there := " --address " + n.APIAddr()
 	exits(t, cli.ExitOK, "start table --input true --id t1"+there)
 	<-started
-	exits(t, cli.ExitOK, "terminate t1"+there)
+	exits(t, cli.ExitOK, "terminate t1 --recursive=false"+there)
 	exits(t, cli.ExitOK, "purge t1"+there)
 	exits(t, cli.ExitOK, "start table --input true --id t1"+there)
 	<-started
 
-	const advice = "terminate --recursive --parent t1"
-	if text := exits(t, cli.ExitOK, "terminate t1 --recursive"+there); !strings.Contains(text, "this ID: 1; to end them: reprise "+advice) {
+	const advice = "terminate --parent t1"
+	if text := exits(t, cli.ExitOK, "terminate t1"+there); !strings.Contains(text, "this ID: 1; to end them: reprise "+advice) {
 		t.Error(text)
 	}
 	exits(t, cli.ExitOK, advice+" --yes"+there)
-	if text := exits(t, cli.ExitOK, "terminate t1 --recursive"+there); strings.Contains(text, "still run") {
+	if text := exits(t, cli.ExitOK, "terminate t1"+there); strings.Contains(text, "still run") {
 		t.Error(text)
 	}
 }

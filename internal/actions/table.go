@@ -8,6 +8,8 @@ type Action struct {
 
 	Reason, Event, Recursive, NewIDs, Undone bool // the fields of history.Change that it uses
 
+	Family bool // it covers the sub-orchestrations, unless the caller says otherwise
+
 	Payloads   bool // each request carries or reads payloads
 	Repeatable bool // a second request has no effect
 	Danger     bool // the console warns of it
@@ -34,7 +36,7 @@ var Table = []Action{
 		Effect: "Their code runs again, with all that has arrived meanwhile."},
 	{Name: "cancel", Statuses: open, Reason: true, Repeatable: true, Danger: true,
 		Effect: "Their code is asked to end, and can clean up first."},
-	{Name: "terminate", Statuses: open, Reason: true, Recursive: true, Repeatable: true, Danger: true,
+	{Name: "terminate", Statuses: open, Reason: true, Recursive: true, Family: true, Repeatable: true, Danger: true,
 		Effect: "They end at once. Their code cannot clean up."},
 	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Undone: true, Payloads: true,
 		Unfit:  ". Only an orchestration that has failed can be rewound.",

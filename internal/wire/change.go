@@ -11,6 +11,7 @@ func Change(m *reprisev1.Change) history.Change {
 		Action: history.Action(m.GetAction()), Reason: m.GetReason(), Recursive: m.GetRecursive(),
 		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(), Undone: history.Undone(m.GetUndone()), Guard: Guard(m.GetGuard()),
 	}
+	c.WithoutChildren = m.GetWithoutChildren() || c.Action == history.Terminate && !c.Recursive
 	unmarkRedo(&c)
 	return c
 }
@@ -18,7 +19,7 @@ func Change(m *reprisev1.Change) history.Change {
 // FromChange is the inverse of [Change].
 func FromChange(c history.Change) *reprisev1.Change {
 	m := &reprisev1.Change{
-		Action: string(c.Action), Reason: c.Reason, Recursive: c.Recursive,
+		Action: string(c.Action), Reason: c.Reason, Recursive: c.Recursive, WithoutChildren: c.WithoutChildren,
 		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs, Undone: text(string(c.Undone)),
 	}
 	if c.Action == history.Rewind || c.Guard != nil { // a node refuses a guard for any other action

@@ -57,7 +57,7 @@ type ReuseAction uint8
 const (
 	Refuse       ReuseAction = iota // fail with ErrExists
 	KeepExisting                    // start nothing; the existing instance is the answer
-	Replace                         // start a new instance; one that still runs is terminated first
+	Replace                         // start a new instance; one that still runs is terminated first, with its children
 )
 
 // ReusePolicy maps the status of an existing instance to what a start does. A status that is not
@@ -118,7 +118,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	mayRefuse := !r.replacesQueued(in)
 	running := in.record != nil && !in.record.Status.Ended()
 	if running {
-		if err := l.episodes.terminate(in, l.episodes.newTermination(nil, false)); err != nil {
+		if err := l.episodes.terminate(in, l.episodes.newTermination(nil, true)); err != nil {
 			return err
 		}
 	}

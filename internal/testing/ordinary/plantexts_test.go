@@ -151,7 +151,7 @@ func TestARewindDoesNotTakeAnotherRunForItsChild(t *testing.T) {
 		c := start(t, r)
 		run(t, c, order, "a", "old")
 		time.Sleep(time.Minute) // of simulated time, until the child runs
-		must(t, c.Terminate(t.Context(), "a", nil))
+		must(t, c.Terminate(t.Context(), "a", nil, client.WithoutChildren()))
 		get(c.Wait(t.Context(), "a"))(t)
 		get(c.Purge(t.Context(), "a"))(t)
 		h := run(t, c, order, "a", "new")
@@ -186,7 +186,7 @@ func TestATakenIDHidesNoObjectionOfItsRun(t *testing.T) {
 		c := start(t, r)
 		run(t, c, order, "a", none{})
 		time.Sleep(time.Minute) // of simulated time, until the child runs
-		must(t, c.Terminate(t.Context(), "a", nil))
+		must(t, c.Terminate(t.Context(), "a", nil, client.WithoutChildren()))
 		get(c.Wait(t.Context(), "a"))(t)
 		get(c.Purge(t.Context(), "a"))(t)
 		run(t, c, order, "a", none{})

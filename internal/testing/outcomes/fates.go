@@ -73,7 +73,7 @@ func (o *order) strike(f Fate, path string, p *process) {
 	case Cancel:
 		ask(func() error { return o.cancel(root) })
 	case Terminate:
-		ask(func() error { return o.client.Terminate(o.ctx, root, nil, client.Recursive()) })
+		ask(func() error { return o.client.Terminate(o.ctx, root, nil) })
 	case Suspend, Stall:
 		ask(func() error {
 			err := o.client.Suspend(o.ctx, root, "")

@@ -182,7 +182,7 @@ func (o *order) attend(id reprise.InstanceID) error {
 		pause(o.ctx, 2*longLimit)
 		o.meet(Terminate)
 		o.note("%s stays parked, and is terminated", id)
-		return o.client.Terminate(o.ctx, id, nil, client.Recursive())
+		return o.client.Terminate(o.ctx, id, nil)
 	}
 	o.note("decided for %s: %v", id, open)
 	o.tellCallers(open)

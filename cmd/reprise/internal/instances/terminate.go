@@ -20,21 +20,21 @@ func TerminateCommand(p *cli.Program) *cobra.Command {
 	var recursive bool
 	cmd := &cobra.Command{
 		Use:   "terminate ID | terminate FILTERS",
-		Short: "End an instance without running its code",
+		Short: "End an instance and its sub-orchestrations without running their code",
 		Long: `End an instance without running its code. An instance that has ended stays as it is.
-Sub-orchestrations continue, unless --recursive is given.
 
-With --recursive, the command returns when all sub-orchestrations have ended, at any depth. That
+The command returns when all its sub-orchestrations have ended, too, at any depth. That
 includes those that nothing waits for, those from before a restart, and those of an instance that
-had ended before. If it fails or is interrupted, repeat it. Detached orchestrations continue.`,
+had ended before. If it fails or is interrupted, repeat it. Detached orchestrations continue.
+With --recursive=false, all sub-orchestrations continue.`,
 		Args: m.orID(cli.OneID, cli.NoArguments),
 	}
 	t.Flags(cmd)
 	m.flags(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why; it becomes the output of the instance")
-	cmd.Flags().BoolVar(&recursive, "recursive", false, "end its sub-orchestrations too, at any depth")
+	cmd.Flags().BoolVar(&recursive, "recursive", true, "end its sub-orchestrations too, at any depth")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		change := client.Change{Action: history.Terminate, Reason: reason, Recursive: recursive}
+		change := client.Change{Action: history.Terminate, Reason: reason, Recursive: recursive, WithoutChildren: !recursive}
 		if len(args) == 0 {
 			return m.change(ctx, p, c, &t, change)
 		}
@@ -49,12 +49,8 @@ had ended before. If it fails or is interrupted, repeat it. Detached orchestrati
 			}
 			payload = text
 		}
-		var opts []client.TerminateOption
-		if recursive {
-			opts = append(opts, client.Recursive())
-		}
 		id := history.InstanceID(args[0])
-		if err := steer(ctx, p, c, id, func() error { return c.Terminate(ctx, id, payload, opts...) }); err != nil {
+		if err := steer(ctx, p, c, id, func() error { return c.Terminate(ctx, id, payload, familyOptions(recursive)...) }); err != nil {
 			return err
 		}
 		if recursive {
@@ -65,6 +61,14 @@ had ended before. If it fails or is interrupted, repeat it. Detached orchestrati
 	return cmd
 }
 
+// familyOptions turns the flag --recursive into options.
+func familyOptions(recursive bool) []client.FamilyOption {
+	if recursive {
+		return nil
+	}
+	return []client.FamilyOption{client.WithoutChildren()}
+}
+
 // noteEarlierChildren says if children of an earlier instance with the ID still run. They are not in the tree.
 func noteEarlierChildren(ctx context.Context, p *cli.Program, c *client.Client, id history.InstanceID) {
 	open := []history.Status{history.Pending, history.Running, history.Suspended}
@@ -73,6 +77,6 @@ func noteEarlierChildren(ctx context.Context, p *cli.Program, c *client.Client, 
 		p.Note("could not look for children of an earlier instance with this ID: %v", err)
 	case n > 0:
 		p.Note("children of %q that still run, for example of an earlier instance with this ID: %d; to end them: %s",
-			id, n, p.Hint(c, "terminate --recursive --parent "+shell.Quote(string(id))))
+			id, n, p.Hint(c, "terminate --parent "+shell.Quote(string(id))))
 	}
 }
