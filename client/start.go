@@ -142,7 +142,7 @@ func (s *starting) request() *durabletask.CreateInstanceRequest {
 	return req
 }
 
-// FamilyOption says which sub-orchestrations [Client.Terminate] covers.
+// FamilyOption says which sub-orchestrations [Client.Terminate] and [Client.Suspend] cover.
 type FamilyOption func(*familyOptions)
 
 type familyOptions struct{ withoutChildren bool }

@@ -11,17 +11,20 @@ import (
 // Suspend keeps the code of an instance from running until [Client.Resume]. When it returns, the
 // instance decides nothing any more. Everything that arrives is kept: events, updates, results of
 // activities, timers that become due, and a cancellation. Attempts of activities that run go on, but no
-// other one begins. Queries are answered, and sub-orchestrations run on.
+// other one begins. Queries are answered.
 //
-// The reason may be empty; people see it in the status and in the history. An instance that is
-// suspended already, or has ended, stays as it is, and that is not an error. The error is
-// [ErrNotFound] if there is no such instance.
+// The sub-orchestrations that it waits for stop a moment later, at any depth, unless [WithoutChildren] is given.
+// Detached orchestrations run on. During an upgrade from release 0.6, all sub-orchestrations do.
+//
+// The reason may be empty; people see it in the status and in the history. It is no error if the
+// instance has ended, or is suspended already. If that is only with an ancestor, it gets a suspension of its
+// own. The error is [ErrNotFound] if there is no such instance.
 //
 // A termination works at once. A cancellation or a timeout of the run waits for Resume, because only the code can
 // clean up; if the code has not begun, the instance ends at once. ScheduleToClose of its activities keeps counting.
-func (c *Client) Suspend(ctx context.Context, id history.InstanceID, reason string) error {
+func (c *Client) Suspend(ctx context.Context, id history.InstanceID, reason string, opts ...FamilyOption) error {
 	what := c.changes(id, "suspend", "suspend %q", id)
-	req := &durabletask.SuspendRequest{InstanceId: string(id), Reason: wire.FromText(reason)}
+	req := &durabletask.SuspendRequest{InstanceId: string(id), Reason: wire.FromText(reason), WithoutChildren: !coversChildren(opts)}
 	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.SuspendInstance, req)
 	return err
 }
@@ -29,6 +32,9 @@ func (c *Client) Suspend(ctx context.Context, id history.InstanceID, reason stri
 // Resume lets the code of a suspended instance run again. It gets everything that has arrived
 // meanwhile, in that order. An instance that is not suspended stays as it is, and that is not an
 // error. The error is [ErrNotFound] if there is no such instance.
+//
+// Resume ends only the instance's own suspension, also for the sub-orchestrations that this covers. Each
+// instance waits until no suspension covers it. The error is [ErrRefused] if only that of an ancestor does.
 func (c *Client) Resume(ctx context.Context, id history.InstanceID, reason string) error {
 	what := c.changes(id, "resume", "resume %q", id)
 	req := &durabletask.ResumeRequest{InstanceId: string(id), Reason: wire.FromText(reason)}
@@ -69,8 +75,8 @@ func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...Res
 }
 
 // Suspend suspends the instance; see [Client.Suspend].
-func (h Handle[Out]) Suspend(ctx context.Context, reason string) error {
-	return h.client.Suspend(ctx, h.id, reason)
+func (h Handle[Out]) Suspend(ctx context.Context, reason string, opts ...FamilyOption) error {
+	return h.client.Suspend(ctx, h.id, reason, opts...)
 }
 
 // Resume resumes the instance; see [Client.Resume].

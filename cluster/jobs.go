@@ -54,7 +54,7 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
 	}
-	r.Change = withGuard(r.Change) // a node of the previous release may run the job
+	r.Change = n.atLevel(withGuard(r.Change)) // a node of the previous release may run the job
 	counts, err := n.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
 	if err != nil {
 		return 0, err
@@ -190,7 +190,7 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 		}
 		return n.Terminate(ctx, leader.TerminateRequest{Instance: of, Reason: reason, Recurse: c.Recursive, Identity: who})
 	case history.Suspend:
-		return n.Suspend(ctx, leader.SuspendRequest{Instance: of, Reason: c.Reason, Identity: who})
+		return n.Suspend(ctx, leader.SuspendRequest{Instance: of, Reason: c.Reason, Recurse: c.Recursive, Identity: who})
 	case history.Resume:
 		return n.Resume(ctx, leader.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
@@ -244,7 +244,8 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 func jobError(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale):
+	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale),
+		errors.Is(err, leader.ErrSuspendedAbove):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
 		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), ctx.Err() != nil && err != nil:

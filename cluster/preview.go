@@ -67,6 +67,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if err := n.checkChoice(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
+	c = n.atLevel(c)
 	f, err := n.forecast(ctx, req)
 	if err != nil {
 		return history.Preview{}, err

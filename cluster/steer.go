@@ -12,10 +12,23 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Suspend keeps the code of an instance from running until [Node.Resume].
+// Suspend keeps the code of an instance from running until [Node.Resume]. Below [history.FamilyLevel], it suspends no
+// children, like the nodes of the previous release.
 func (n *Node) Suspend(ctx context.Context, req leader.SuspendRequest) error {
+	if err := n.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	req.Recurse = req.Recurse && n.suspendsFamilies()
 	_, err := route.Suspend.Invoke(ctx, n.router, req)
 	return err
+}
+
+func (n *Node) suspendsFamilies() bool { return n.layouts.FormatLevel() >= history.FamilyLevel }
+
+// atLevel returns what a change does at the format level of the cluster. The node must have a layout.
+func (n *Node) atLevel(c history.Change) history.Change {
+	c.Recursive = c.Recursive && (c.Action != history.Suspend || n.suspendsFamilies())
+	return c
 }
 
 // Resume lets the code of a suspended instance run again.

@@ -197,6 +197,8 @@ func TestActions(t *testing.T) {
 		for _, c := range []struct{ query, says, data, then string }{
 			{"id=a&action=suspend", "does not run until", "", ">Suspended<"},
 			{"id=a&action=resume", "Its code runs again", "", ">Running<"},
+			{"id=a&action=suspend&without-children=yes", "Suspend without children", "", ">Suspended<"},
+			{"id=a&action=resume", "Its code runs again", "", ">Running<"},
 			{"id=a&action=raise&event=" + url.QueryEscape(goOn.Name()), "and gets it", `"the answer"`, "the answer"},
 			{"id=a&action=restart", "replaces this one", "", ">Running<"},
 			{"id=a&action=cancel", "can clean up first", "", ">Canceled<"},

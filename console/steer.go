@@ -90,7 +90,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 	case history.Raise:
 		err = c.RaiseEvent(ctx, id, change.Event, change.Data)
 	case history.Suspend:
-		err = c.Suspend(ctx, id, change.Reason)
+		err = c.Suspend(ctx, id, change.Reason, only(change.WithoutChildren, client.WithoutChildren())...)
 	case history.Resume:
 		err = c.Resume(ctx, id, change.Reason)
 	case history.LetFail:

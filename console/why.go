@@ -120,6 +120,8 @@ func awaited(c history.Cause) string {
 		return c.Reason + " to return, or for the end of the grace"
 	case c.Kind == history.WaitsForTimer:
 		return "a timer"
+	case c.Kind == history.WaitsForResume && c.Subject != "":
+		return "somebody to resume its ancestor " + c.Subject
 	case c.Kind == history.WaitsForResume:
 		return "somebody to resume it"
 	case c.Kind == history.WaitsForTurn && c.State != history.TurnQueued:
@@ -201,6 +203,7 @@ func remedy(v *visit, l why.Link) *link {
 	case c.Kind == history.WaitsForQueue:
 		return remedyOfPlace(v, c)
 	case c.Kind == history.WaitsForResume:
+		l.Instance = c.ToResume(l.Instance)
 		return on("Resume", history.Resume)
 	case c.State == history.ActivityBacksOff, c.State == history.ActivityHeld:
 		return on("Retry now", history.RetryNow, "task", *c.Task)

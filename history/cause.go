@@ -33,7 +33,8 @@ type Cause struct {
 	// activity.
 	Reason string `json:"reason,omitempty"`
 	// Code is the reason for programs, such as "unknown-name". It is set for work that is parked, queued or unbound.
-	// Subject is what the reason names, such as a worker, labels or drained nodes.
+	// Subject is what the reason names, such as a worker, labels or drained nodes. For [WaitsForResume], it is the
+	// ancestor with which the instance is suspended; empty: the suspension is its own.
 	Code    string `json:"code,omitempty" msgpack:",omitempty"`
 	Subject string `json:"subject,omitempty" msgpack:",omitempty"`
 	// NeedsPerson is set with a Code if the work waits until somebody acts.
@@ -124,6 +125,9 @@ const WithheldReason = "with code that has passed preflight"
 func (c Cause) Withheld() bool {
 	return c.Kind == WaitsForCode && c.WithCode().Code == string(reason.Withheld)
 }
+
+// ToResume returns the instance whose resumption ends a cause of the instance id. Its kind is [WaitsForResume].
+func (c Cause) ToResume(id InstanceID) InstanceID { return cmp.Or(InstanceID(c.Subject), id) }
 
 // WithCode returns the cause with Code, Subject and NeedsPerson. Where they are missing, it derives them from the
 // state and the reason.
@@ -264,6 +268,8 @@ func (c Cause) String() string {
 		return "the end of the cluster's freeze"
 	case c.Kind == WaitsForCapacity:
 		return "room: " + c.Reason
+	case c.Kind == WaitsForResume && c.Subject != "":
+		return fmt.Sprintf("the resumption of %q; it was suspended at %s %s", c.Subject, shortTime(c.Since), SuspendedAbove{InstanceID(c.Subject), c.Reason}.Text())
 	case c.Kind == WaitsForResume && c.Reason != "":
 		return fmt.Sprintf("its resumption; it was suspended at %s: %s", shortTime(c.Since), c.Reason)
 	case c.Kind == WaitsForResume:

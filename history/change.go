@@ -13,9 +13,10 @@ import (
 type Change struct {
 	Action Action
 	Reason string `json:",omitempty"`
-	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. For [Terminate], the client sets it.
+	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. The client sets it for
+	// [Terminate] and [Suspend].
 	Recursive bool `json:",omitempty"`
-	// WithoutChildren lets the sub-orchestrations run on. It is for [Terminate].
+	// WithoutChildren lets the sub-orchestrations run on. It is for [Terminate] and [Suspend].
 	WithoutChildren bool `json:"-" msgpack:"-"`
 	// Event and Data are the event for [Raise].
 	Event string  `json:",omitempty"`

@@ -131,6 +131,7 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &UpdateRequested{Request: "r", Sent: at, Name: "u", Tags: map[string]string{"a": "3"}}},
 		{ID: 46, Time: at, Body: &TaskCancelRequested{TaskID: 43, Reason: "late", Grace: time.Minute}},
 		{ID: NoID, Time: at, Body: &TaskCompleted{TaskID: 43, Attempts: []Attempt{{Number: 1, Node: "w1", Release: "v2"}}}},
+		{ID: NoID, Time: at, Body: &SuspendedAbove{By: "order-1", Reason: "the bank is down"}},
 	}
 }
 

@@ -49,6 +49,7 @@ const (
 	KindQueueMessage                     Kind = 77 // never recorded
 	KindSagaAbove                        Kind = 78 // never recorded
 	KindTaskCancelRequested              Kind = 79
+	KindSuspendedAbove                   Kind = 80 // never recorded
 )
 
 // kindNames are what programs see: "reprise history -o json" prints them as the types of
@@ -97,6 +98,7 @@ var kindNames = map[Kind]string{
 	KindQueueMessage:                     "QueueMessage",
 	KindSagaAbove:                        "SagaAbove",
 	KindTaskCancelRequested:              "TaskCancelRequested",
+	KindSuspendedAbove:                   "SuspendedAbove",
 }
 
 // String returns the name of the kind, which is stable.
@@ -148,6 +150,7 @@ var newBodies = [...]func() Body{
 	KindQueueMessage:                      newBody[QueueMessage],
 	KindSagaAbove:                         newBody[SagaAbove],
 	KindTaskCancelRequested:               newBody[TaskCancelRequested],
+	KindSuspendedAbove:                    newBody[SuspendedAbove],
 }
 
 func newBody[T any, P interface {

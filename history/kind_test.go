@@ -49,6 +49,7 @@ const stableNames = `
 77 QueueMessage
 78 SagaAbove
 79 TaskCancelRequested
+80 SuspendedAbove
 `
 
 func TestKindNames(t *testing.T) {

@@ -241,6 +241,9 @@ func (in *foundRows) checkWaits(inbox []*InboxMessage) {
 	if !in.ready && waits == 0 && rec.Entity == nil && rec.Worker == nil && !rec.IsSuspended() && !rec.Place.Waits() {
 		in.bad("has not ended and waits for nothing")
 	}
+	if rec.OnlyAbove && (rec.Above.By == "" || rec.SuspendsChildren) || (rec.OnlyAbove || rec.SuspendsChildren) && !rec.IsSuspended() {
+		in.bad("has suspensions that contradict each other")
+	}
 	if rec.Status == history.Pending && (len(inbox) == 0 || rec.Episodes != 0) {
 		in.bad("is Pending without its start in the inbox")
 	}

@@ -149,6 +149,9 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
+	if above := r.PassedDown(a.ID); above.By != "" && !started.Detached() { // the start was held back
+		fx.Sent = append(fx.Sent, messageTo(a, r, child.Instance, child.Execution, &above))
+	}
 }
 
 // tooDeep is the message that an instance sends to itself instead of starting a child that

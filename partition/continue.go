@@ -98,7 +98,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.EndingChildren = hasFormer
 	next.inherited, next.moreInherited = r.inherited, r.moreInherited
 	next.FollowsUnclear, next.FollowsEdition = r.FollowsUnclear, t.Episode.Worker != nil && r.editionWith(t.Episode.Decided) > 0
-	next.Restarts, next.checks = r.Restarts, toCheck
+	next.Restarts, next.checks, next.Above = r.Restarts, toCheck, r.Above
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it
 		next.Caller, next.Home = r.Caller, r.Home
 	}

@@ -179,6 +179,8 @@ func stored() map[string][2][]byte {
 		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, EditionUnknown: true}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
 		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", FollowsEdition: true}).Encode()},
+		"family":      {anAddress.RecordKey(), (&Record{Name: "order", Suspended: at(3), SuspendsChildren: true, Above: history.SuspendedAbove{By: "day-1", Reason: "a check"}}).Encode()},
+		"only-above":  {anAddress.RecordKey(), (&Record{Name: "order", Suspended: at(3), OnlyAbove: true, Above: history.SuspendedAbove{By: "day-1"}}).Encode()},
 		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
 		"kept-for-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
 			named: []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}}, kept: true,

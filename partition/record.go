@@ -88,6 +88,10 @@ type Record struct {
 	// Status is then the one to which it returns.
 	Suspended     time.Time
 	SuspendReason string
+	// SuspendsChildren is set if its own suspension covers its children. Above is the suspension of an ancestor that
+	// covers it. OnlyAbove is set if it is suspended for that alone. See suspendedfamily.go.
+	SuspendsChildren, OnlyAbove bool
+	Above                       history.SuspendedAbove
 	// HistoryOf is the execution under whose ID the history is stored, if the instance was rewound
 	// since. Empty: it is Execution.
 	HistoryOf history.ExecutionID
@@ -200,7 +204,8 @@ func (r *Record) Encode() []byte {
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
-			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition))
+			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
+			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != ""))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -322,6 +327,10 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Time(&r.rewoundUpdates)
 	pack.Binary(c, &r.unseenUpdates)
 	c.Bool(&r.FollowsEdition)
+	c.Bool(&r.SuspendsChildren)
+	c.Bool(&r.OnlyAbove)
+	pack.Text(c, &r.Above.By)
+	pack.Text(c, &r.Above.Reason)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -407,6 +416,11 @@ func (r *Record) String() string {
 	}
 	if !r.Suspended.IsZero() {
 		l.add("suspended=%q", r.SuspendReason)
+	}
+	l.flag("suspends-children", r.SuspendsChildren)
+	l.flag("only-above", r.OnlyAbove)
+	if r.Above.By != "" {
+		l.add("above=%q", r.Above.By)
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
 	l.number("edition", int64(r.Edition))

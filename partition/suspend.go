@@ -12,17 +12,25 @@ import (
 // Suspend suspends an instance and stores all messages that wait for it. The row of history that
 // says so is nil if the instance has not begun: its history begins with its start.
 func Suspend(s Store, a Address, r *Record, reason string, waiting []*InboxMessage, now time.Time) (row []byte, err error) {
-	r.Suspended, r.SuspendReason = now, reason
+	if !r.IsSuspended() { // else it gets a suspension of its own beside that of an ancestor
+		r.Suspended = now
+	}
+	r.SuspendReason, r.OnlyAbove = reason, false
 	row = recordSteering(s, a, r, &history.ExecutionSuspended{Reason: reason}, now)
 	return row, StoreMessages(s, a, r, waiting)
 }
 
 // Resume lets a suspended instance have turns again. The row is as for [Suspend].
 func Resume(s Store, a Address, r *Record, reason string, now time.Time) (row []byte, err error) {
-	r.Suspended, r.SuspendReason = time.Time{}, ""
+	r.clearSuspension()
 	row = recordSteering(s, a, r, &history.ExecutionResumed{Reason: reason}, now)
 	setReady(s, a, r)
 	return row, writeRecord(s, a, r)
+}
+
+func (r *Record) clearSuspension() {
+	r.Suspended, r.SuspendReason = time.Time{}, ""
+	r.SuspendsChildren, r.OnlyAbove, r.Above = false, false, history.SuspendedAbove{}
 }
 
 // recordSteering adds an event to the history that the code does not see.

@@ -379,7 +379,9 @@ func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	if r.Overrun = nil; !r.CleansUp() || r.Status != history.Completed { // otherwise nothing would show that it came too late
 		r.CancelRequested, r.CancelReason = time.Time{}, ""
 	}
-	r.Suspended, r.SuspendReason = time.Time{}, ""
+	if err := endSuspension(s, a, r, t, fx); err != nil {
+		return err
+	}
 	if err := keepUntaken(s, a, r, t); err != nil {
 		return err
 	}

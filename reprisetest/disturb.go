@@ -155,7 +155,7 @@ func (in *injector) afterTurn(ctx context.Context, n *Node, req leader.EpisodeRe
 	case stall:
 		in.request(n, func(ctx context.Context) error {
 			c := n.client.InTaskHub(req.Key.Hub)
-			if err := c.Suspend(ctx, id, injectedReason); err != nil || !sleep(ctx, f.delay) {
+			if err := c.Suspend(ctx, id, injectedReason, client.WithoutChildren()); err != nil || !sleep(ctx, f.delay) {
 				return err
 			}
 			return c.Resume(ctx, id, injectedReason)

@@ -84,6 +84,9 @@ func (a advisor) on(c history.Cause) []Advice {
 	case history.WaitsForCode:
 		return a.onCode(c)
 	case history.WaitsForResume:
+		if c.Subject != "" {
+			return []Advice{{"Resume that ancestor", advisor{a.hub, c.ToResume(a.id)}.about("resume")}}
+		}
 		return []Advice{{"Resume it", a.about("resume")}}
 	case history.WaitsForCancel:
 		return []Advice{{"Cancel it when it is no longer needed", a.about("cancel")}}

@@ -126,10 +126,11 @@ func (a *Answer) noteSuspendedHolder(hub history.TaskHub, c history.Cause, facts
 		return
 	}
 	for _, id := range c.Position().Holders {
-		if f := facts[id]; f.Canceling && slices.ContainsFunc(f.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForResume }) {
+		f := facts[id]
+		if i := slices.IndexFunc(f.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForResume }); f.Canceling && i >= 0 {
 			a.Sentences = append(a.Sentences, fmt.Sprintf("%s was asked to end, but it is suspended, so it keeps its place.", id))
 			a.Advice = []Advice{
-				{"Resume that run, so that it can clean up and end", advisor{hub, id}.about("resume")},
+				{"Resume that run, so that it can clean up and end", advisor{hub, f.Causes[i].ToResume(id)}.about("resume")},
 				{"Or end it without its cleanup", advisor{hub, id}.about("terminate")},
 			}
 			return

@@ -205,10 +205,14 @@ func sentence(l Link) string {
 	case history.WaitsForLeader:
 		return fmt.Sprintf("%s is in partition %s, which has no leader: %s.", l.Instance, c.Target, c.Reason)
 	case history.WaitsForResume:
-		if c.Reason == "" {
-			return fmt.Sprintf("%s has been suspended%s.", l.Instance, since(c.Since))
+		who := string(l.Instance) + " has been suspended" + since(c.Since)
+		if c.Subject != "" {
+			who += ", with its ancestor " + c.Subject
 		}
-		return fmt.Sprintf("%s has been suspended%s: %q.", l.Instance, since(c.Since), c.Reason)
+		if c.Reason == "" {
+			return who + "."
+		}
+		return fmt.Sprintf("%s: %q.", who, c.Reason)
 	case history.WaitsForTurn:
 		if codeOf(c) == reason.WorkerCutOff {
 			return fmt.Sprintf("%s cannot finish its turn: %s.", l.Instance, c.Reason)

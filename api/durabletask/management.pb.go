@@ -594,11 +594,13 @@ func (x *RaiseEventRequest) GetTags() map[string]string {
 
 // SuspendRequest suspends an instance.
 type SuspendRequest struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	InstanceId    string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Reason        *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState  `protogen:"open.v1"`
+	InstanceId string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Reason     *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Reprise only: its sub-orchestrations run on. Otherwise they are suspended with it.
+	WithoutChildren bool `protobuf:"varint,50001,opt,name=without_children,json=withoutChildren,proto3" json:"without_children,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SuspendRequest) Reset() {
@@ -643,6 +645,13 @@ func (x *SuspendRequest) GetReason() *wrapperspb.StringValue {
 		return x.Reason
 	}
 	return nil
+}
+
+func (x *SuspendRequest) GetWithoutChildren() bool {
+	if x != nil {
+		return x.WithoutChildren
+	}
+	return false
 }
 
 // ResumeRequest resumes a suspended instance.
@@ -2397,11 +2406,12 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\x04tags\x18ӆ\x03 \x03(\v23.reprise.durabletask.v1.RaiseEventRequest.TagsEntryR\x04tags\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +
 	"\x0eSuspendRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
-	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"f\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\x12+\n" +
+	"\x10without_children\x18ц\x03 \x01(\bR\x0fwithoutChildren\"f\n" +
 	"\rResumeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +

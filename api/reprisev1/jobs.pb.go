@@ -165,7 +165,7 @@ type Change struct {
 	Undone string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
 	// guard has the decisions of a rewind.
 	Guard *durabletask.RewindGuard `protobuf:"bytes,8,opt,name=guard,proto3" json:"guard,omitempty"`
-	// without_children: the sub-orchestrations run on. A termination without recursive means the same.
+	// without_children: the sub-orchestrations run on. For suspend and terminate. A termination without recursive means the same.
 	WithoutChildren bool `protobuf:"varint,9,opt,name=without_children,json=withoutChildren,proto3" json:"without_children,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

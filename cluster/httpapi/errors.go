@@ -58,6 +58,7 @@ var statuses = []struct {
 	{leader.ErrNotEnded, http.StatusConflict, "not-ended"},
 	{leader.ErrReplaced, http.StatusConflict, "replaced"},
 	{cluster.ErrNeedsUpgrade, http.StatusConflict, "refused"},
+	{leader.ErrSuspendedAbove, http.StatusConflict, "refused"},
 	{cluster.ErrHubRefused, http.StatusConflict, "refused"},
 	{leader.ErrNotRewindable, http.StatusBadRequest, "refused"},
 	{leader.ErrCursor, http.StatusBadRequest, "cursor"},

@@ -35,3 +35,17 @@ func TestTerminateCoversChildren(t *testing.T) {
 	a.want("POST /instances/b/terminate", 410, `…"ended"}`) // as after a request that has failed halfway
 	a.want("GET /instances/b-child", 200, `…"Terminated"…`)
 }
+
+func TestSuspendCoversChildren(t *testing.T) {
+	a := startFamilies(t, "a", "b")
+	a.want("POST /instances/a/suspend?recursive=perhaps", 400, "…true or false…")
+	a.want("POST /instances/a/suspend", 202, "")
+	a.poll("GET /instances/a-child", 202, `…"Suspended"…`)
+	a.want("POST /instances/a-child/resume", 409, `…resume \"a\" instead…`)
+	a.want("POST /instances/a/resume", 202, "")
+	a.poll("GET /instances/a-child", 202, `…"Running"…`)
+
+	a.want("POST /instances/b/suspend?recursive=false", 202, "")
+	a.want(`POST /instances/b-child/raiseEvent/open "out"`, 202, "")
+	a.poll("GET /instances/b-child", 200, `…"Completed"…`)
+}

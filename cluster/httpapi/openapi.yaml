@@ -252,7 +252,7 @@ paths:
       operationId: suspend
       summary: Suspend an instance
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *reason]
+      parameters: [*instanceId, *taskHub, *connection, *reason, *recursive]
       responses: *steered
   /instances/{instanceId}/resume:
     post:
@@ -260,7 +260,9 @@ paths:
       summary: Resume an instance
       x-role: operate
       parameters: [*instanceId, *taskHub, *connection, *reason]
-      responses: *steered
+      responses:
+        <<: *steered
+        "409": {description: It is suspended only with an ancestor., content: *problem}
   /instances/{instanceId}/rewind:
     post:
       operationId: rewind

@@ -31,10 +31,14 @@ func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
 }
 
 func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
+	req := leader.SuspendRequest{Instance: c.ref, Reason: c.reason(), Recurse: c.query.flag("recursive", true)}
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Suspend(ctx, leader.SuspendRequest{Instance: c.ref, Reason: c.reason()})
+	return accepted, h.node.Suspend(ctx, req)
 }
 
 func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {

@@ -59,6 +59,7 @@ var statuses = []struct {
 	{cluster.ErrHubRefused, codes.FailedPrecondition, "refused"},
 	{cluster.ErrUpgradeRefused, codes.FailedPrecondition, "refused"},
 	{leader.ErrNotRewindable, codes.FailedPrecondition, "refused"},
+	{leader.ErrSuspendedAbove, codes.FailedPrecondition, "refused"},
 	{leader.ErrNotForkable, codes.FailedPrecondition, "refused"},
 	{cluster.ErrUnconfirmed, codes.FailedPrecondition, "unconfirmed"},
 	{cluster.ErrNotTriggered, codes.FailedPrecondition, "refused"},

@@ -18,7 +18,8 @@ func (s *taskHubService) SuspendInstance(ctx context.Context, m *durabletask.Sus
 	if err != nil {
 		return nil, err
 	}
-	if err := s.backend.Suspend(ctx, leader.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who}); err != nil {
+	req := leader.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Recurse: !m.GetWithoutChildren(), Identity: who}
+	if err := s.backend.Suspend(ctx, req); err != nil {
 		return nil, fmt.Errorf("suspend %q: %w", ref.ID, err)
 	}
 	return &emptypb.Empty{}, nil

@@ -43,6 +43,11 @@ func TestTerminateNamesChildrenOfAnEarlierInstance(t *testing.T) {
 	there := " --address " + n.APIAddr()
 	exits(t, cli.ExitOK, "start table --input true --id t1"+there)
 	<-started
+	for flags, want := range map[string]string{"": "1 sub-orchestration is suspended", " --recursive=false": "1 sub-orchestration runs on"} {
+		if text := exits(t, cli.ExitOK, "suspend t1 --dry-run"+flags+there); !strings.Contains(text, want) {
+			t.Error(text)
+		}
+	}
 	exits(t, cli.ExitOK, "terminate t1 --recursive=false"+there)
 	exits(t, cli.ExitOK, "purge t1"+there)
 	exits(t, cli.ExitOK, "start table --input true --id t1"+there)

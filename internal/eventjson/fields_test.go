@@ -26,8 +26,9 @@ func TestEveryEventHasFields(t *testing.T) {
 	}
 	without := map[history.Kind]bool{
 		history.KindOrchestratorStarted: true, history.KindPlaceReleased: true, history.KindPlaceRequested: true, // have no content
-		history.KindQueueMessage: true, // is in no history
-		history.KindSagaAbove:    true,
+		history.KindQueueMessage:   true, // is in no history
+		history.KindSagaAbove:      true,
+		history.KindSuspendedAbove: true,
 	}
 	for _, e := range events {
 		if kind := e.Body.Kind(); !without[kind] && len(Fields(e.Body)) == 0 {

@@ -20,7 +20,10 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		return nil
 	}
 	cs := causes{state: s, addr: addr, since: rec.Updated}
-	if !rec.Suspended.IsZero() {
+	if rec.IsSuspended() && rec.Above.By != "" {
+		cs.add(history.Cause{Kind: history.WaitsForResume, Target: rec.RefusedEvent(), Since: rec.Suspended, Reason: rec.Above.Reason, Subject: string(rec.Above.By)})
+	}
+	if rec.SuspendedItself() {
 		cs.add(history.Cause{Kind: history.WaitsForResume, Target: rec.RefusedEvent(), Since: rec.Suspended, Reason: rec.SuspendReason})
 	}
 	cs.addParked(rec)

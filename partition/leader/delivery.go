@@ -64,6 +64,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		return dl.deliverQueueMessage(in, body, m)
 	case *history.SagaAbove:
 		return dl.deliverSagaAbove(in, sent, *body, m)
+	case *history.SuspendedAbove:
+		return dl.deliverSuspension(in, sent, *body, m)
 	case *history.EventRaised:
 		return dl.deliverOrDrop(in, sent, m)
 	case *history.SubOrchestrationInstanceCompleted:

@@ -120,6 +120,10 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		ep.instances.checkIdle(in)
 		return nil
 	}
+	if in.record.SuspensionDue() {
+		ep.instances.checkIdle(in)
+		return ep.followAncestor(in, in.record.Above)
+	}
 	if in.suspect.turns > 0 && ep.awaitCommit(in) {
 		return nil
 	}
@@ -301,7 +305,10 @@ func (j *job) handle(l *loop) error {
 		l.revivals.repeatIfUnanswered(in, j)
 		return l.episodes.finishExtra(in, j)
 	}
-	return l.episodes.finish(in, j)
+	if err := l.episodes.finish(in, j); err != nil {
+		return err
+	}
+	return l.episodes.remindOfSuspension(in)
 }
 
 func (j *job) fail() { j.release() }

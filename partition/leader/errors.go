@@ -35,6 +35,8 @@ var (
 	ErrEnded = errors.New("the instance has ended")
 	// ErrNotEnded: the instance has not ended, or the entity is in use. Nothing was done.
 	ErrNotEnded = errors.New("the instance has not ended")
+	// ErrSuspendedAbove: the instance has no suspension of its own, but that of an ancestor covers it. Nothing was done.
+	ErrSuspendedAbove = errors.New("the instance is suspended with an ancestor")
 	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
 	ErrNotRewindable = partition.ErrNotRewindable
 	// ErrNotForkable: a new instance cannot begin with that part of the history. Nothing was done.

@@ -111,6 +111,10 @@ var exactClients = []struct {
 	{"suspends and resumes", func(c *exactClient) {
 		c.start(c.id, "haste:4").send(c.id, &SuspendRequest{}).send(c.id, &ResumeRequest{}).await(history.Completed, "0,1,2,3")
 	}},
+	{"suspends and resumes a family", func(c *exactClient) {
+		c.start(c.id, "call:"+c.id+"-child/haste:4").send(c.id, &SuspendRequest{Recurse: true}).then("pauses", func() { c.w.after(10*c.w.delay(c.id), c.next) })
+		c.send(c.id, &ResumeRequest{}).await(history.Completed, "0,1,2,3")
+	}},
 	{"purges an instance", func(c *exactClient) {
 		c.w.ledger.purged = append(c.w.ledger.purged, c.id)
 		c.run("seq:1", "0").send(c.id, &PurgeRequest{})

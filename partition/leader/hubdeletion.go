@@ -143,7 +143,8 @@ func (d *hubDeletion) endSome(hub history.TaskHub) (int, error) {
 		if in.record == nil || in.fresh || in.record.Status.Ended() {
 			return false, nil
 		}
-		return true, d.episodes.terminate(in, d.episodes.newTermination(reason, false))
+		holdsChildren := in.record.PassedDown(in.ref.ID).By != "" // they must not wake up before they end
+		return true, d.episodes.terminate(in, d.episodes.newTermination(reason, holdsChildren))
 	})
 }
 

@@ -192,7 +192,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return err
 	}
 	if note.InSaga && !in.record.BelowSaga {
-		if err := dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, in.record)); err != nil {
+		if err := dl.tellChildren(partition.PutBelowSaga(&dl.state, in.addr, in.record)); err != nil {
 			return err
 		}
 	}
@@ -239,9 +239,9 @@ func (dl *delivery) deliverSagaAbove(in *loadedInstance, sent *partition.OutboxM
 		}
 	}
 	if own {
-		err = dl.tellOfSaga(partition.TellMoreChildren(&dl.state, in.addr, r, sent.FromExecution, body))
+		err = dl.tellChildren(partition.TellMoreChildren(&dl.state, in.addr, r, sent.FromExecution, body))
 	} else {
-		err = dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, r))
+		err = dl.tellChildren(partition.PutBelowSaga(&dl.state, in.addr, r))
 	}
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (dl *delivery) deliverSagaAbove(in *loadedInstance, sent *partition.OutboxM
 	return nil
 }
 
-func (dl *delivery) tellOfSaga(passed []partition.OutboxMessage, err error) error {
+func (dl *delivery) tellChildren(passed []partition.OutboxMessage, err error) error {
 	if err != nil || len(passed) == 0 {
 		return err
 	}

@@ -67,6 +67,8 @@ type Instance struct {
 	// Suspended is when the instance was suspended, for SuspendReason. Zero: it is not suspended.
 	Suspended     time.Time `msgpack:",omitempty"`
 	SuspendReason string    `msgpack:",omitempty"`
+	// SuspendsChildren is that of [partition.Record].
+	SuspendsChildren bool `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
 	// Quiet is set if such a worker has taken the last turn with code that lacks recorded steps.
@@ -191,7 +193,8 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
-		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
+		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
+		OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }

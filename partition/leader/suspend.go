@@ -11,16 +11,19 @@ import (
 )
 
 // SuspendRequest keeps the code of an instance from running until a [ResumeRequest]. An instance that
-// is suspended already, or has ended, stays as it is, and the request succeeds.
+// has ended stays as it is, and the request succeeds. One that is suspended itself already keeps its reason.
 type SuspendRequest struct {
 	Instance InstanceRef
 	Run      Run
 	Reason   string
 	Identity RequestIdentity
+	// Recurse also suspends the children that it waits for, at any depth, soon after the answer. It needs
+	// [history.FamilyLevel].
+	Recurse bool `msgpack:",omitempty"`
 }
 
-// ResumeRequest lets the code of a suspended instance run again. Any other instance stays as it is,
-// and the request succeeds.
+// ResumeRequest ends the suspension of an instance, also for the children that it covers. Each of them runs again
+// unless another suspension holds it. An instance that is not suspended stays as it is, and the request succeeds.
 type ResumeRequest struct {
 	Instance InstanceRef
 	Run      Run
@@ -48,7 +51,7 @@ func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
 // errLocalRuns says that a suspension would now lose the outcome of a local attempt, which a saga would then undo.
 var errLocalRuns = errors.New("a local activity runs")
 
-// Resume resumes an instance. Errors: as for [Leader.Suspend].
+// Resume resumes an instance. Errors: [ErrSuspendedAbove], and as for [Leader.Suspend].
 func (l *Leader) Resume(ctx context.Context, req ResumeRequest) error {
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
 }
@@ -76,8 +79,15 @@ func (r *SuspendRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.answer(q, StartAnswer{}, errLocalRuns)
 		return nil
 	}
-	if !in.record.Status.Ended() && !in.record.IsSuspended() {
-		if err := l.episodes.suspend(in, r.Reason); err != nil {
+	if rec := in.record; !rec.Status.Ended() && (!rec.SuspendedItself() || r.Recurse && !rec.SuspendsChildren) {
+		before := rec.PassedDown(in.ref.ID)
+		if !rec.SuspendedItself() {
+			if err := l.episodes.suspend(in, r.Reason); err != nil {
+				return err
+			}
+		}
+		rec.SuspendsChildren = r.Recurse
+		if err := l.episodes.passSuspensionDown(in, before); err != nil {
 			return err
 		}
 	}
@@ -90,13 +100,75 @@ func (r *ResumeRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
 	}
-	if in.record.IsSuspended() {
-		if err := l.episodes.resume(in, r.Reason); err != nil {
+	switch rec := in.record; {
+	case rec.SuspendedItself():
+		before := rec.PassedDown(in.ref.ID)
+		if rec.Above.By != "" {
+			rec.SuspendsChildren, rec.OnlyAbove = false, true
+		} else if err := l.episodes.resume(in, r.Reason); err != nil {
 			return err
 		}
+		if err := l.episodes.passSuspensionDown(in, before); err != nil {
+			return err
+		}
+	case rec.Above.By != "":
+		l.answer(q, StartAnswer{}, fmt.Errorf("%w; resume %q instead", ErrSuspendedAbove, rec.Above.By))
+		return nil
 	}
 	l.answers.conclude(q, StartAnswer{}, nil)
 	return nil
+}
+
+// deliverSuspension tells a child which suspension covers it now, or reminds an instance of one that is due.
+func (dl *delivery) deliverSuspension(in *loadedInstance, sent *partition.OutboxMessage, above history.SuspendedAbove, m *message) error {
+	if in.record == nil || !in.record.IsExecution(sent.ToExecution) || in.record.Status.Ended() {
+		dl.discard(m)
+		return nil
+	}
+	if in.fresh {
+		if err := dl.instances.store(in); err != nil {
+			return err
+		}
+	}
+	if sent.From == sent.To {
+		above = in.record.Above
+	}
+	if err := dl.episodes.followAncestor(in, above); err != nil {
+		return err
+	}
+	dl.discardRecorded(m)
+	return nil
+}
+
+// followAncestor records which ancestor's suspension covers an instance, and stops or wakes it accordingly.
+func (ep *episodes) followAncestor(in *loadedInstance, above history.SuspendedAbove) error {
+	rec := in.record
+	before := rec.PassedDown(in.ref.ID)
+	switch rec.Above = above; {
+	case rec.SuspensionDue() && !in.runsLocal():
+		if err := ep.suspend(in, above.Text()); err != nil {
+			return err
+		}
+		rec.OnlyAbove = true
+	case rec.OnlyAbove && above.By == "":
+		if err := ep.resume(in, fmt.Sprintf("its ancestor %q no longer holds it", before.By)); err != nil {
+			return err
+		}
+	}
+	return ep.passSuspensionDown(in, before)
+}
+
+// remindOfSuspension is called when an episode has returned. Its instance may have no further turn, which would stop it.
+func (ep *episodes) remindOfSuspension(in *loadedInstance) error {
+	if in.record == nil || !in.record.SuspensionDue() {
+		return nil
+	}
+	return ep.lanes.send([]partition.OutboxMessage{partition.SuspensionReminder(in.addr, in.record)})
+}
+
+// passSuspensionDown completes each change of an instance's suspensions; see [partition.PassSuspensionDown].
+func (ep *episodes) passSuspensionDown(in *loadedInstance, before history.SuspendedAbove) error {
+	return ep.delivery.tellChildren(partition.PassSuspensionDown(&ep.state, in.addr, in.record, before))
 }
 
 // suspend suspends an instance. If an episode runs, its result will be ignored, and its messages

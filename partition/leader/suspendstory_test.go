@@ -19,7 +19,9 @@ func (s *story) resume(c storyCommand) {
 func (g *gambler) steer() {
 	l, target := g.s.leader, ref(fmt.Sprint("icd"[g.rng.IntN(3):][:1], g.rng.IntN(6)))
 	if g.rng.IntN(3) == 0 {
-		go func() { _ = l.Suspend(context.Background(), SuspendRequest{Instance: target, Reason: "dice"}) }()
+		go func() {
+			_ = l.Suspend(context.Background(), SuspendRequest{Instance: target, Reason: "dice", Recurse: target.ID[1] != '0'})
+		}()
 		return
 	}
 	go func() { _ = l.Resume(context.Background(), ResumeRequest{Instance: target}) }()

@@ -23,7 +23,7 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 	case history.Raise:
 		s.ofRaise(f, c)
 	case history.Suspend:
-		s.ofSuspend(f.Instance)
+		s.ofSuspend(f.Instance, c.Recursive)
 	case history.Resume:
 		s.ofResume(f.Instance)
 	case history.LetFail:
@@ -34,9 +34,10 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 	return history.Preview{Consequences: s}
 }
 
-// Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance.
+// Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance, and for a
+// suspension that adds to those that the instance has.
 func Fits(c history.Change, f leader.Forecast) bool {
-	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f)
+	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f) || addsSuspension(c, f.Instance)
 }
 
 // Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.
@@ -48,6 +49,8 @@ func Refusal(c history.Change, f leader.Forecast) string {
 		return "It was asked to end already. Terminate it if it does not end."
 	case c.Action == history.LetFail && !mayLetFail(f.Instance):
 		return "It is not parked for a panic, or for the nondeterminism error of an SDK."
+	case c.Action == history.Resume && holderAbove(f.Instance) != "" && !suspendedItself(f.Instance):
+		return fmt.Sprintf("It is suspended with its ancestor %q. Resume that.", holderAbove(f.Instance))
 	case f.Obstacle != "":
 		return Sentences(f.Obstacle)
 	}
@@ -129,6 +132,9 @@ func (s *consequences) ofTerminate(in leader.Instance, recursive bool) {
 			"1 sub-orchestration is terminated, with all below it.", "%d sub-orchestrations are terminated, with all below them.")
 	} else {
 		s.childrenRunOn(in)
+		if awaitedOf(in, history.WaitsForChild) > 0 && (in.SuspendsChildren || holderAbove(in) != "") {
+			s.add("Those that are suspended with it are resumed.")
+		}
 	}
 	switch {
 	case awaitedOf(in, history.WaitsForLock) > 0:
@@ -160,28 +166,6 @@ func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
 		s.add("If the event has no data, code that expects data gets a zero value, such as false.")
 	}
 	s.add("Data of the wrong type can make the instance fail. A rewind does not take the event back.")
-}
-
-func (s *consequences) ofSuspend(in leader.Instance) {
-	s.add("Its code does not run until it is resumed. Events, results and timers that become due are kept.")
-	if awaitedOf(in, history.WaitsForActivity) > 0 {
-		s.add("Attempts of activities that run go on, but no other attempt begins.")
-	}
-	s.childrenRunOn(in)
-	if len(in.Sections) > 0 {
-		s.add("It keeps its locks, and those that it waits for. Others that need these entities must wait.")
-	}
-	if !in.Deadline.IsZero() {
-		s.add("Its deadline stays at %s.", in.Deadline.UTC().Format(time.RFC3339))
-	}
-}
-
-func (s *consequences) ofResume(in leader.Instance) {
-	s.add("Its code runs again, and gets everything that has arrived meanwhile.")
-	s.count(awaitedOf(in, history.WaitsForActivity), "1 pending activity goes on.", "%d pending activities go on.")
-	if !in.CancelRequested.IsZero() {
-		s.add("It was asked to end, and that request still counts.")
-	}
 }
 
 // RestartFacts are what the preview of a restart has found in the histories of a tree.

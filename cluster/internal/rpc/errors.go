@@ -99,6 +99,7 @@ var codes = []struct {
 	{121, leader.ErrFrozen},
 	{122, leader.ErrIndex},
 	{140, leader.ErrOtherOrchestrator},
+	{150, leader.ErrSuspendedAbove},
 }
 
 // CodeOf returns the code of the first error in the table that err is.

@@ -84,6 +84,9 @@ func reasonedCommand(p *cli.Program, cmd *cobra.Command, reasonHelp string, one 
 	cmd.Flags().StringVar(&reason, "reason", "", reasonHelp)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		change := client.Change{Action: history.Action(cmd.Name()), Reason: reason}
+		if recursive := cmd.Flags().Lookup("recursive"); recursive != nil {
+			change.WithoutChildren = recursive.Value.String() == "false"
+		}
 		if len(args) == 0 {
 			return m.change(ctx, p, c, &t, change)
 		}

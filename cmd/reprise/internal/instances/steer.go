@@ -12,18 +12,24 @@ import (
 
 // SuspendCommand returns "reprise suspend".
 func SuspendCommand(p *cli.Program) *cobra.Command {
-	return reasonedCommand(p, &cobra.Command{
+	var recursive bool
+	cmd := reasonedCommand(p, &cobra.Command{
 		Use:   "suspend ID | suspend FILTERS",
 		Short: "Keep the code of an orchestration from running until it is resumed",
 		Long: `Keep the code of an orchestration from running until "reprise resume". Everything that
 arrives is kept: events, updates, results of activities, timers that become due, and a
 cancellation. Attempts of activities that run go on, but no other attempt begins.
-Sub-orchestrations go on.
 
-An orchestration that is suspended already, or has ended, stays as it is.`,
+The sub-orchestrations that it waits for stop a moment later, at any depth. Detached orchestrations
+go on. With --recursive=false, or during an upgrade from release 0.6, all sub-orchestrations go on.
+
+An orchestration that has ended stays as it is. One that is suspended with an ancestor gets a
+suspension of its own, which stays when the ancestor is resumed.`,
 	}, "why; the status and the history show it", func(c *client.Client, ctx context.Context, id history.InstanceID, reason string) error {
-		return steer(ctx, p, c, id, func() error { return c.Suspend(ctx, id, reason) })
+		return steer(ctx, p, c, id, func() error { return c.Suspend(ctx, id, reason, familyOptions(recursive)...) })
 	})
+	cmd.Flags().BoolVar(&recursive, "recursive", true, "suspend its sub-orchestrations too, at any depth")
+	return cmd
 }
 
 // ResumeCommand returns "reprise resume".
@@ -32,10 +38,27 @@ func ResumeCommand(p *cli.Program) *cobra.Command {
 		Use:   "resume ID | resume FILTERS",
 		Short: "Let the code of a suspended orchestration run again",
 		Long: `Let the code of a suspended orchestration run again. It gets everything that has arrived
-meanwhile. An orchestration that is not suspended stays as it is.`,
+meanwhile. An orchestration that is not suspended stays as it is.
+
+The sub-orchestrations that were suspended with it go on, too. Those that were suspended
+themselves do not. One that is suspended with an ancestor waits until that is resumed.`,
 	}, "why; the history shows it", func(c *client.Client, ctx context.Context, id history.InstanceID, reason string) error {
-		return steer(ctx, p, c, id, func() error { return c.Resume(ctx, id, reason) })
+		if err := steer(ctx, p, c, id, func() error { return c.Resume(ctx, id, reason) }); err != nil {
+			return err
+		}
+		noteStillSuspended(ctx, p, c, id)
+		return nil
 	})
+}
+
+// noteStillSuspended says if the suspension of an ancestor holds an instance whose own one has ended.
+func noteStillSuspended(ctx context.Context, p *cli.Program, c *client.Client, id history.InstanceID) {
+	switch in, err := c.Status(ctx, id); {
+	case err != nil:
+		p.Note("could not check whether %q runs now: %v", id, err)
+	case !in.Suspended.IsZero():
+		p.Note("%q is still suspended%s", id, cli.Because(in.SuspendReason))
+	}
 }
 
 // RestartCommand returns "reprise restart".
