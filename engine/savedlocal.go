@@ -14,6 +14,7 @@ const noActivity = ""
 func (h *Handle) afterLocal(task *LocalTask) {
 	if x := h.x; x.nextBeginsLocal(noActivity) || x.gate.closed && task.Announced && !x.replay.active || x.pause.localTime >= maxClockLag {
 		h.pauseBefore(noActivity)
+		x.pause.committed = false // the next activity gets its own pause, which tells a rewind that the code has gone on
 	} else if task.Announced && !x.replay.active {
 		x.pause.upToLocal = new(x.episodeSoFar())
 	}

@@ -41,13 +41,14 @@ func (d *Decision) UnknownOutcome(now time.Time) history.Event {
 
 // windsDownFrom returns the episode of [history.Note].GaveUp, or else the last one.
 func (p *Past) windsDownFrom() int64 {
-	events := int64(0)
+	from, events := int64(len(p.Rows)-1), int64(0)
 	for row := range p.Rows {
 		if events += int64(len(p.Rows[row])); p.gaveUp > 0 && p.gaveUp <= events {
-			return int64(row)
+			from = int64(row)
+			break
 		}
 	}
-	return int64(len(p.Rows) - 1)
+	return p.firstPartOf(from)
 }
 
 // WasAskedToEnd reports whether the code has asked a step to end before an episode.

@@ -51,10 +51,14 @@ func (w *Plan) settleLocals() {
 	if len(w.Past.locals) == 0 {
 		return
 	}
-	wentOn := false
+	wentOn, last := false, w.failedIn
+	for last < int64(len(w.Past.Rows)-1) && w.Past.savesLocalIn(last) {
+		last++
+	}
 	failures, _ := w.Past.failures()
 	overcome := w.Past.overcome(failures)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
+		inFailure := d.Row >= w.failedIn && d.Row <= last
 		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
 			named := w.wrapped[d]
 			if w.readsText() {
@@ -64,8 +68,8 @@ func (w *Plan) settleLocals() {
 			if w.point == history.PointChosen {
 				before = d.ID < w.from.ID
 			}
-			d.Settled = d.Row < w.failedIn && !d.backsOffAtCut() || d.Row == w.failedIn && before
+			d.Settled = d.Row < w.failedIn && !d.backsOffAtCut() || inFailure && before
 		}
-		wentOn = wentOn || d.Row == w.failedIn && d.Undo == nil && d.HasResult()
+		wentOn = wentOn || inFailure && d.Undo == nil && d.HasResult()
 	}
 }

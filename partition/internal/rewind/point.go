@@ -186,13 +186,25 @@ func (p *Past) settled(last int64) int64 {
 	}
 	settled, running := int64(0), 0
 	for row := range last {
-		// A pause without a name only saves the outcome of a local activity. The code has not gone on from it.
-		name, paused := history.BeginsLocal(p.Rows[row][len(p.Rows[row])-1].Body)
-		if running += begin[row]; running == 0 && (!paused || name != "") && !p.looksIn(row) {
+		if running += begin[row]; running == 0 && !p.savesLocalIn(row) && !p.looksIn(row) {
 			settled = row + 1
 		}
 	}
 	return settled
+}
+
+// savesLocalIn reports whether an episode has paused just behind a local activity. For the code, the next one is a part of it.
+func (p *Past) savesLocalIn(row int64) bool {
+	name, paused := history.BeginsLocal(p.Rows[row][len(p.Rows[row])-1].Body)
+	return paused && name == ""
+}
+
+// firstPartOf returns the first of the episodes that only such pauses divide. Those depend on the speed of the activities.
+func (p *Past) firstPartOf(row int64) int64 {
+	for row > 0 && p.savesLocalIn(row-1) {
+		row--
+	}
+	return row
 }
 
 // looksIn reports whether an episode has ended with a look. For the code, the next one is a part of it.
