@@ -65,6 +65,9 @@ func (f frame) activity(o *reprise.Orchestration, s Step) (r receipt, err error)
 	if s.has(Bulky) {
 		return f.bulkyActivity(o, s, in)
 	}
+	if s.has(Renamed) {
+		return f.quotedActivity(o, s, in)
+	}
 	if s.has(Protobuf) {
 		m, err := callActivity(o, f, s, actProtobuf, refund, in)
 		return receipt(m.GetFileByFilename()), err
@@ -126,6 +129,7 @@ func activityOption(s Step, f Feature) reprise.ActivityOption {
 
 func (c code) bindActivities(r *reprise.Registry) {
 	reprise.Bind(r, act, c.act)
+	reprise.Bind(r, actQuote, c.quote)
 	reprise.Bind(r, apologize, func(context.Context, call) (none, error) { return none{}, nil })
 	reprise.Bind(r, dawdle, func(context.Context, none) (none, error) { time.Sleep(shortLimit); return none{}, nil })
 	bound := map[string]bool{}
@@ -218,7 +222,9 @@ func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err err
 	switch {
 	case c.process.dead():
 		return "", errDead
-	case first && s.has(AnswerLost, Hangs):
+	case first && s.has(AnswerLost, Hangs, BrokenOff, Silent):
+	case first && s.has(Unavailable):
+		return "", errUnavailable
 	case first && s.has(Busy):
 		return "", errBusy
 	case s.has(Declined), s.has(Down) && q.life == 0, s.has(DownTwice) && q.life < 2, s.has(DeclinedLater) && !first:
@@ -240,6 +246,13 @@ func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err err
 	}
 	if first && (s.has(Hangs) && !pause(ctx, time.Minute) || s.has(Slow) && !pause(ctx, lag)) {
 		return "", unknown(context.Cause(ctx))
+	}
+	if first && s.has(Silent) {
+		<-ctx.Done()
+		return "", ctx.Err()
+	}
+	if first && s.has(BrokenOff) && err == nil {
+		return "", errBrokenOff
 	}
 	return r, err
 }

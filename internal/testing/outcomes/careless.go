@@ -75,6 +75,10 @@ func (f frame) look(o *reprise.Orchestration, winner racer) (kept []receipt, _ e
 	switch v := v.(type) {
 	case receipt:
 		saw.Receipt = v
+	case quote:
+		saw.Receipt = v.Receipt
+	case renamedQuote:
+		saw.Receipt = v.Voucher
 	case *message:
 		saw.Receipt = receipt(v.GetFileByFilename())
 	case []receipt:

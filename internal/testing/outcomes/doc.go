@@ -8,9 +8,10 @@
 //	generate.go     from a seed to a case
 //	interpret.go    the orchestrator, which uses only the public API; also activities.go, document.go and account.go
 //	careless.go     the steps that rely on the four rules
+//	mistakes.go     errors without a code, and values that do not fit
 //	handled.go      the steps that handle failures by hand, so that a rewind needs its guard
 //	ledger.go       the outside world; also database.go
-//	world.go        nodes and Go workers; also gossip.go
+//	world.go        nodes and Go workers; also gossip.go and restore.go
 //	order.go        what callers and operators do with one program
 //	operator.go     rewinds, and decisions for parked runs
 //	fates.go        faults, aimed at moments of a step

@@ -59,6 +59,7 @@ const (
 	neverBegan
 	panicked
 	badPayload
+	troubled // an error without a code
 )
 
 func (r report) of(path string) *sight {
@@ -81,6 +82,7 @@ func (s *sight) end(err error) {
 	}
 	add(refused, errors.Is(err, errRefused) || errors.Is(err, errGivenUp) || errors.Is(err, errHalfDone))
 	add(passing, errors.Is(err, errBusy) || errors.Is(err, errNoAnswer))
+	add(troubled, isOutage(err))
 	add(timedOut, errors.Is(err, reprise.ErrTimeout))
 	add(canceled, errors.Is(err, reprise.ErrCanceled))
 	add(terminated, errors.Is(err, reprise.ErrTerminated))

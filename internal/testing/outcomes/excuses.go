@@ -66,7 +66,7 @@ func outlastsGrace(began, at time.Time) bool { return at.Sub(began) >= reprise.D
 
 // delayed reports whether something may have held the turns of the program up between two times.
 func (j judge) delayed(from, to time.Time) bool {
-	return onlyLater.excuses(overlap(j.met, features{Suspend, Stall, Buggy, CodecFails, CodecOutage}) ||
+	return onlyLater.excuses(overlap(j.met, features{Suspend, Stall, CodecFails, CodecOutage}) || overlap(j.met, badInRelease) ||
 		slices.ContainsFunc(j.requests, j.isSlowLocal) ||
 		slices.ContainsFunc(j.troubles, func(t trouble) bool { return t.during(from.Add(-downtime), to) }))
 }

@@ -90,6 +90,16 @@ const (
 	Buggy           Feature = "Buggy" // a bad release panics before the step, until it is replaced
 )
 
+// Options of steps: mistakes that need no care of the program.
+const (
+	Unavailable Feature = "Unavailable" // the service turns the first request away, and the error has no code
+	BrokenOff   Feature = "BrokenOff"   // the same error follows the effect of the first request
+	Silent      Feature = "Silent"      // the service acts on the first request and never answers, and the code sets no limit
+	Fragile     Feature = "Fragile"     // in a bad release, the operation panics
+	Renamed     Feature = "Renamed"     // a bad release has renamed the field of the result
+	Garbled     Feature = "Garbled"     // events without data, and with another type, come before the right one
+)
+
 // Options of steps: how the service behaves.
 const (
 	Declined      Feature = "Declined"      // it refuses
@@ -115,6 +125,9 @@ const (
 	Transfers Feature = "Transfers" // runs that contend for locks
 	Rush      Feature = "Rush"      // more calls than a limiter grants
 	Billing   Feature = "Billing"   // the runs of a schedule that allows no overlap
+	Payroll   Feature = "Payroll"   // a loop over a map pays wages
+	// Invoices pays invoices as they come. Its cluster is restored from a backup, so a case with it has no other programs.
+	Invoices Feature = "Invoices"
 	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
 	Session Feature = "Session"
 )
@@ -136,6 +149,7 @@ const (
 	ByParent Feature = "ByParent"
 	ByEntity Feature = "ByEntity"
 	ByOutbox Feature = "ByOutbox"
+	ByChild  Feature = "ByChild"  // a child with a generated ID makes the call
 	AtEnd    Feature = "AtEnd"    // it is sent during the last turn; in a session, about when the entity expires
 	AfterEnd Feature = "AfterEnd" // it is sent when the earlier runs have ended, or the entity has expired
 	Repeated Feature = "Repeated" // it has a message ID, and is sent again at once and after the end
@@ -173,6 +187,7 @@ const (
 	Bursts         Feature = "Bursts"
 	CatchesUp      Feature = "CatchesUp" // the schedule runs all missed times
 	Accrues        Feature = "Accrues"   // each run bills the time since the last result, so nobody allows repeats
+	Resorts        Feature = "Resorts"   // the payroll is sorted, and release 2 reverses the order
 	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
 
@@ -211,7 +226,7 @@ const (
 	Replays  Feature = "Replays"  // nodes keep no execution in memory
 	FarApart Feature = "FarApart" // messages between nodes are slow, so more happens during a commit
 	Crowded  Feature = "Crowded"  // attempts wait for slots, and their queues move to the disk
-	Canary   Feature = "Canary"   // with Workers, and unless a step is Buggy: release 2 gets half of the runs
+	Canary   Feature = "Canary"   // with Workers, and unless a release is bad: release 2 gets half of the runs
 )
 
 // Settings for rewinds.
@@ -260,6 +275,10 @@ var (
 	futures    = features{Charge, Debit, Mail, Check, Book, Award, Child, Sleep, Event}
 	// attemptLimits give an attempt up, whatever its function returns later.
 	attemptLimits = features{Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat}
+	// badInRelease go wrong until the bad release is replaced.
+	badInRelease = features{Buggy, Fragile, Renamed, Resorts}
+	// exclusive scenes have a case of their own.
+	exclusive = features{Session, Invoices}
 	// leaving go on while work of theirs still runs.
 	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten, Hedge}
 	// mended are in most Guarded cases.
@@ -355,6 +374,16 @@ var catalog = []struct {
 	{role: inScene, percent: 85, all: features{Mended, Backfilled, Early, CatchesUp, Saves, Accrues}},
 
 	{role: asSetting, percent: 30, all: features{Overrules}},
+
+	{role: asOption, percent: 25, all: features{Unavailable, BrokenOff}, on: services},
+	{role: asOption, percent: 4, all: features{Silent}, on: services, without: features{AtMostOnce}},
+	{role: asOption, percent: 8, all: features{Fragile}, on: features{Book, Signal}},
+	{role: asOption, percent: 8, all: features{Renamed}, on: services, without: features{Protobuf, Callback}},
+	{role: asOption, percent: 40, all: features{Garbled}, on: features{Event}},
+	{role: asScene, percent: 25, all: features{Payroll}},
+	{role: inScene, percent: 25, all: features{Resorts}},
+	{role: asScene, percent: 5, all: features{Invoices}},
+	{role: inScene, percent: 100, all: features{ByChild}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -370,5 +399,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
 	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
+	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Resorts}, nil},
+	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

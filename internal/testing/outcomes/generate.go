@@ -61,10 +61,12 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 		}
 	}
 	g.only = slices.DeleteFunc(slices.Clone(with), func(f Feature) bool { return !slices.Contains(g.on[asScene], f) })
-	if slices.Contains(g.only, Session) || len(with) == 0 && slices.Contains(g.on[asScene], Session) {
-		g.only = features{Session}
+	for _, scene := range exclusive {
+		if slices.Contains(g.only, scene) || len(with) == 0 && slices.Contains(g.on[asScene], scene) {
+			g.only = features{scene}
+		}
 	}
-	g.on[asScene] = slices.DeleteFunc(g.on[asScene], func(f Feature) bool { return f == Session })
+	g.on[asScene] = slices.DeleteFunc(g.on[asScene], func(f Feature) bool { return slices.Contains(exclusive, f) })
 	return g
 }
 

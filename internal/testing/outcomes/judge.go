@@ -205,7 +205,7 @@ func (j judge) ends() {
 
 func (j judge) cause(r run, s Step, saw *sight) {
 	allowed := j.allowedIn(s)
-	if saw.is((badPayload|panicked)&^allowed) || saw.is(failed) && !saw.is(allowed) {
+	if saw.is((badPayload|panicked|troubled)&^allowed) || saw.is(failed) && !saw.is(allowed) {
 		j.complain(errorIsAskedFor, "%s of %s failed: %s", s.Path, r.ID, saw.Error)
 	}
 }
@@ -234,7 +234,9 @@ func (j judge) allowed(path string) (all cause) {
 		allow(passing, s.has(Busy, AnswerLost))
 		allow(badPayload, canceledCodec.excuses(s.has(activities...) && slices.Contains(j.met, CodecOutage)))
 	}
-	allow(panicked, s.has(Panics))
+	givesUp := askedFor.excuses(s.has(AtMostOnce, ScheduleToClose, Retry, RetryWith)) || all&canceled != 0
+	allow(troubled, s.has(Unavailable, BrokenOff) && givesUp)
+	allow(panicked, s.has(Panics) && givesUp)
 	allow(terminated, slices.Contains(j.met, Terminate))
 	allow(unknownOutcome, askedFor.excuses(s.has(AtMostOnce)) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
 	allow(unknownOutcome|canceled, j.keptFailure(s))

@@ -136,7 +136,7 @@ func (o *order) place() error {
 
 // await sends the messages that the program needs, and reports whether all its instances and requests have ended.
 func (o *order) await() bool {
-	ctx, cancel := context.WithTimeout(o.ctx, patience)
+	ctx, cancel := context.WithTimeout(o.ctx, o.patience)
 	var callers sync.WaitGroup
 	defer callers.Wait()
 	defer cancel()
@@ -189,6 +189,9 @@ func (o *order) send(ctx context.Context, s Step) {
 	root, value := o.currentRoot(), receipt(s.Path+"#0")
 	for wait := lag / 2; pause(ctx, wait); wait = min(2*wait, 10*lag) {
 		if s.Do == Event {
+			if s.has(Garbled) {
+				o.sendGarbage(ctx, s)
+			}
 			if err := client.Raise(ctx, o.client, root, eventOf(s), value); ctx.Err() == nil {
 				o.tolerate("raise "+s.Path, err)
 				o.mu.Lock()

@@ -24,7 +24,7 @@ import (
 const (
 	// stagger is the time between the starts of two programs.
 	stagger = 70 * time.Millisecond
-	// patience is the time in which a program must end.
+	// patience is the time in which a call must end, and an ordinary program.
 	patience = 8 * time.Minute
 )
 
@@ -52,13 +52,17 @@ type trial struct {
 	releases  sync.Map                  // that have taken a step, by execution
 	rules     sync.Map                  // whether they were the old ones at that step, by firstTurn
 	upgraded  atomic.Pointer[time.Time] // since then, no process begins runs under the old rules
+	patience  time.Duration
+
+	beforeRestore sync.WaitGroup // the programs that still send to the first cluster
+	restored      chan struct{}  // is closed when the second one runs
 }
 
 // Run runs a case in a synctest bubble of its own. Nodes and workers write to log.
 func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		r := &trial{world: &world{t: t, ctx: ctx, with: c.With, log: log}, orders: map[string]*order{}}
+		r := &trial{world: &world{t: t, ctx: ctx, with: c.With, log: log}, orders: map[string]*order{}, patience: c.patience(), restored: make(chan struct{})}
 		r.code, r.codec = r.registry, reprise.JSON
 		if c.has(CodecFails) || c.has(CodecOutage) {
 			r.codec = codec{r}
@@ -72,13 +76,17 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		defer cancel()
 		r.prepare(c)
 		var running sync.WaitGroup
+		if c.has(Invoices) {
+			r.beforeRestore.Add(len(orders))
+			running.Go(r.loseAndRestore)
+		}
 		for _, o := range orders {
 			running.Go(o.run)
 		}
 		if c.has(Upgrade) {
 			r.spawn(r.upgrade)
 		}
-		if c.has(Buggy) {
+		if c.beginsBadly() {
 			time.Sleep(programsPerCase*stagger + lag)
 			r.deploy(release2, r.codeHosts()...)
 		}
@@ -98,7 +106,7 @@ func (r *trial) prepare(c Case) {
 			r.t.Fatal(err)
 		}
 	}
-	if c.has(Buggy) {
+	if c.beginsBadly() {
 		r.open(badRelease)
 	} else if r.open(release1); c.has(Award) {
 		r.deploy(release2, r.codeHosts()[0])
@@ -114,7 +122,7 @@ func (r *trial) prepare(c Case) {
 		}
 		time.Sleep(raftPace / 2)
 	}
-	if r.canary = slices.Contains(c.With, Canary) && r.workers != nil && !c.has(Buggy); r.canary {
+	if r.canary = slices.Contains(c.With, Canary) && r.workers != nil && !c.beginsBadly(); r.canary {
 		must(r.client.SetCanary(r.ctx, history.Canary{Release: string(release2), Percent: 50}))
 		r.deploy(release2, r.workers[0])
 	}

@@ -62,6 +62,9 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, ballot, reprise.NoOutput(c.ballot))
 	reprise.Bind(r, transfer, reprise.NoOutput(c.transfer))
 	reprise.Bind(r, rush, reprise.NoOutput(c.rush))
+	reprise.Bind(r, payroll, reprise.NoOutput(c.payroll))
+	reprise.Bind(r, payout, payOut)
+	reprise.Bind(r, invoices, reprise.NoOutput(c.invoices))
 	reprise.Bind(r, billing, c.bill)
 	reprise.Bind(r, lastBilled, c.trial.lastBilled)
 	reprise.Bind(r, write, c.write)
@@ -89,6 +92,7 @@ func (o *order) play(e *evidence) {
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
 		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush, Billing: o.playBilling,
+		Payroll: o.playPayroll, Invoices: o.playInvoices,
 	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)

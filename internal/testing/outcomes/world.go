@@ -31,6 +31,7 @@ import (
 const (
 	nodeCount, workerCount = 3, 2
 	fewSlots               = 2
+	dataDir                = "/data"
 	// downtime is long enough for an election.
 	downtime = 3 * time.Second
 	raftPace = time.Second
@@ -42,7 +43,7 @@ type release string
 const (
 	release1   release = "1"
 	release2   release = "2"     // adds a field to the entity
-	badRelease release = "2-bad" // the same, and panics before steps that are Buggy
+	badRelease release = "2-bad" // the same, with the mistakes of badInRelease
 )
 
 // world is a cluster with its Go workers. It must be used in a synctest bubble, and is safe for concurrent use.
@@ -121,6 +122,10 @@ func (w *world) open(first release) {
 	for i := 0; i < workerCount && slices.Contains(w.with, Workers); i++ {
 		w.workers = append(w.workers, &host{name: fmt.Sprint("w", i+1), release: first})
 	}
+	w.startAll()
+}
+
+func (w *world) startAll() {
 	for _, hosts := range [][]*host{w.nodes, w.workers} {
 		var starts sync.WaitGroup
 		for _, h := range hosts {
@@ -190,7 +195,7 @@ func (w *world) launchNode(p *process) (err error) {
 	name := p.host.name
 	p.members, p.door = &gossip{Membership: w.roster.Process(), self: p.host, nodes: w.nodes}, bufconn.Listen(64<<10)
 	cfg := cluster.Config{
-		Name: name, DataDir: "/data", APIAddr: name + ":4001", Partitions: 2, BootstrapExpect: nodeCount, Logger: w.log,
+		Name: name, DataDir: dataDir, APIAddr: name + ":4001", Partitions: 2, BootstrapExpect: nodeCount, Logger: w.log,
 		FS: p.host.disk, Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server",
 		OnFatal: func(err error) { w.t.Errorf("node %s has failed: %v", name, err) },
 		TuneRaft: func(c *raftlog.Config) {
