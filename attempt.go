@@ -3,6 +3,7 @@ package reprise
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
@@ -13,9 +14,12 @@ import (
 type AttemptInfo struct {
 	// Key is the idempotency key: all attempts of one activity have the same, and no other
 	// activity has it. Pass it to the services that the activity calls. It stays the same after a
-	// rewind, but not when an undone step is redone, or the orchestration is started again. After
-	// the restore of a backup, all this holds only while the run takes the same path as before.
+	// rewind, but not when an undone step is redone, or the orchestration is started again. A step that
+	// runs again after the restore of a backup has its old key, if its input differs at most in timestamps.
 	Key string
+	// StepKey is set in an activity that undoes another one for a [Saga]. It is the Key of that step, so a refund can name
+	// a charge whose answer was lost.
+	StepKey string
 	// Fence increases with each attempt. A service that remembers the highest fence for
 	// each key can refuse calls of an outdated attempt.
 	Fence Fence
@@ -79,6 +83,10 @@ func Attempt(ctx context.Context) AttemptInfo {
 
 func attemptOf(ctx context.Context) AttemptInfo {
 	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
+	if key, undoes := a.Tags[history.UndoneKeyTag]; undoes {
+		a.StepKey, a.Tags = key, maps.Clone(a.Tags)
+		delete(a.Tags, history.UndoneKeyTag)
+	}
 	if p, _ := ctx.Value(pulseKey{}).(Pulse); p.Flush != nil {
 		a.flush = func() {
 			attemptmarks.NoteToken(ctx)

@@ -33,6 +33,7 @@ func describeInput(r *Registry, in reflect.Type) string {
 
 // compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
 func compareInput(from Sender, decision history.Body, in reflect.Type) {
+	decodeForKey(from, decision, in)
 	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
 		o.h.CompareInput(decision, comparerOf(o, in))
 	}

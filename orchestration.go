@@ -307,7 +307,8 @@ func checkPatch(what, patch string) {
 func (o *Orchestration) NewID() string {
 	o.h.RefuseReadOnly("make an ID")
 	o.ids++
-	seed := seedOf(o.ExecutionID())
+	o.h.CommitBeforeLocal()
+	seed := o.h.IDSeed()
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(seed[:], o.ids))
 	return uuid(sum[:16], 8) // version 8: custom format
 }
@@ -333,12 +334,10 @@ func (g *guarded) Uint64() uint64 {
 	g.h.RefuseReadOnly("draw a random number")
 	g.h.CommitBeforeLocal()
 	if e := g.h.Self().Execution; g.source == nil || g.of != e {
-		g.source, g.of = rand.NewChaCha8(seedOf(e)), e
+		g.source, g.of = rand.NewChaCha8(g.h.IDSeed()), e
 	}
 	return g.source.Uint64()
 }
-
-func seedOf(e history.ExecutionID) [sha256.Size]byte { return sha256.Sum256([]byte(e)) }
 
 // uuid formats 16 bytes as a UUID. It changes them.
 func uuid(id []byte, version byte) string {

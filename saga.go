@@ -99,7 +99,8 @@ type Undo[In, Out any] struct {
 }
 
 // Step starts a step and registers how to undo it. undo gets a copy of in, as it is now. That is
-// the input with which the step ran, even if a later release computes another.
+// the input with which the step ran, even if a later release computes another. If both are activities, undo finds
+// the idempotency key of the step in [AttemptInfo].StepKey.
 //
 // undo must accept that there may be nothing to undo. A step that failed with an ordinary
 // error is not undone. A step with an unknown outcome is: it timed out, was canceled or

@@ -132,6 +132,7 @@ func (s *starting) request() *durabletask.CreateInstanceRequest {
 		Tags:                       s.info.Tags,
 		ParentTraceContext:         wire.FromTrace(s.info.Trace.Clean()),
 		Queue:                      wire.FromQueueEntry(s.queue),
+		RandomId:                   s.randomID,
 	}
 	if s.timeout != 0 {
 		req.Timeout = durationpb.New(s.timeout)

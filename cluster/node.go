@@ -464,7 +464,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
-		Paused: n.paused, Freeze: n.freezeState,
+		Secret: n.layouts.Secret, Paused: n.paused, Freeze: n.freezeState,
 		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.scheduledRuns().LastResults, Background: &n.share,
 	}
 	if n.cfg.Dev {

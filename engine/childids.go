@@ -2,8 +2,8 @@ package engine
 
 import "github.com/reprise-run/reprise/history"
 
-// childIDs generates the instance IDs of children. An ID has the number of its decision, and a rewind may
-// change these numbers. So a child that the code starts again gets the ID that it had before.
+// childIDs generates the instance IDs of children. An ID has the key of its step, or in older runs the number of its
+// decision. After a rewind, a new decision gets another one. So a child that the code starts again gets the ID that it had before.
 type childIDs struct {
 	// unused has the IDs that the code has not got again since the last rewind.
 	unused map[history.InstanceID]bool
@@ -57,6 +57,8 @@ func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
 	case c.unused[id]:
 		delete(c.unused, id)
 		child.Instance = id
+	case !x.keys.ids.IsZero():
+		x.nameChild(child)
 	case x.replay.active:
 		child.Instance = c.fresh(x.self.Execution, x.nextID)
 	default:

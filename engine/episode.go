@@ -13,6 +13,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied, x.handed = 0, nil, nil, handed{}
 	x.childIDs.noteRewinds(arrived)
 	x.noteRewoundTimes(arrived)
+	x.noteSeeds(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
 	defer x.countRecordedStarts(x.position)
@@ -54,11 +55,13 @@ func (x *Execution) apply(e history.Event) {
 		if p := x.pending[b.TaskID]; p != nil {
 			p.Repeated = x.hasStrays(e)
 		}
+		x.noteOldKey(b.TaskID, e)
 		x.settle(b.TaskID, activityPromise, b.Result, nil)
 	case *history.TaskFailed:
 		if p := x.pending[b.TaskID]; p != nil {
 			p.Progress = b.Progress
 		}
+		x.noteOldKey(b.TaskID, e)
 		x.settle(b.TaskID, activityPromise, nil, orUnknown(b.Failure, "activity"))
 	case *history.SubOrchestrationInstanceCompleted:
 		x.childEnded(e, b.TaskID, b.Result, nil)
@@ -87,6 +90,7 @@ func (x *Execution) apply(e history.Event) {
 		x.dropRefusedUpdates(e)
 		if b.Fork != "" {
 			x.self.Instance, x.self.Execution = b.Fork, b.Execution
+			x.forkKeys()
 		}
 	case *history.ExecutionTerminated:
 		x.complete(&history.ExecutionCompleted{Status: history.Terminated, Result: b.Reason})

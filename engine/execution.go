@@ -76,6 +76,8 @@ type Execution struct {
 	nextID int32
 	// childIDs generates the instance IDs of children.
 	childIDs childIDs
+	// keys derives the keys of steps.
+	keys stepKeys
 	// kept has the decisions from before a rewind.
 	kept keptDecisions
 	// notes is for the notes of decisions.

@@ -106,7 +106,7 @@ func (h *Handle) noteRepeat(body history.Body) *keptDecision {
 	x := h.x
 	d := h.findKept(body, func(target history.InstanceID) bool { return target == intent.Target })
 	if d != nil {
-		d.repeated = true
+		d.repeated, x.keys.kept = true, d
 		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: x.nextID, Ref: d.Ref})
 	}
 	return d
@@ -116,11 +116,7 @@ func (h *Handle) noteRepeat(body history.Body) *keptDecision {
 // can tell, the step might happen twice. Then findKept stops the execution, and does not return.
 func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
 	intent, _ := history.IntentOf(body)
-	var inputs Inputs
-	if h.x.kept.next == body {
-		inputs = h.x.kept.inputs
-	}
-	return h.findSame(body, h.x.nextID, intent, history.PayloadOf(body), inputs, fits)
+	return h.findSame(body, h.x.nextID, intent, history.PayloadOf(body), h.x.inputsOf(body), fits)
 }
 
 // findSame is findKept for any intent and input. inputs may be nil, and so is the body of an item of a stream.

@@ -21,6 +21,8 @@ type LocalInput interface {
 // localCall is what the attempts of a local activity share.
 type localCall struct {
 	name string // the key that follows from its place in the history
+	// hasKey is set once it has a [history.StepKey].
+	hasKey bool
 	// found is the kept decision that the present attempt repeats.
 	found *keptDecision
 	// settled is the failure that all attempts get, because the code went on without the call before a rewind.
@@ -34,6 +36,7 @@ func (x *Execution) nameLocal(task *LocalTask) {
 	if x.notes.local = task; task.Attempt > 1 {
 		return
 	}
+	task.Tags = x.withUndoneKey(task.Tags)
 	execution := cmp.Or(x.childIDs.rewound, x.started.ExecutionID)
 	task.call = localCall{name: history.TaskKey(execution, task.ID)}
 	task.Key = task.call.name
@@ -64,6 +67,7 @@ func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 	if call.found == nil && h.MayRepeat() {
 		call.found = h.findLocal(task)
 	}
+	h.x.keyLocal(task)
 	if d := call.found; d != nil {
 		task.Key, call.settled = d.Key, nil
 		if task.First != nil && d.Intent == history.LocalIntent(task.Name, "") { // it may have an earlier time in it

@@ -14,6 +14,7 @@ type SagaStep struct {
 	Input *FirstInput
 
 	tries        []int32
+	key          stepKey
 	earlierReads int // as in notes, when it began
 }
 
@@ -23,6 +24,8 @@ type purpose struct {
 	does   *SagaStep
 	undoes *history.UndoNote
 	branch any // see [Handle.AsBranch]
+	// undoneKey is that of the step that it undoes; it may be nil.
+	undoneKey *stepKey
 }
 
 // notes is what an execution needs to write a [history.Note].
@@ -61,6 +64,7 @@ func (h *Handle) ReadClock() time.Time {
 		h.x.kept.times.add(h.x.now)
 	}
 	if !h.x.readOnly {
+		h.x.keys.readClock(h.x.now.UnixNano())
 		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
@@ -93,7 +97,7 @@ func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
 	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
 	h.x.notes.inSaga = true
-	h.x.with(purpose{step, h.x.current.purpose.undoes, h.Branch()}, start)
+	h.x.with(purpose{does: step, undoes: h.x.current.purpose.undoes, branch: h.Branch()}, start)
 	return step
 }
 
@@ -115,13 +119,14 @@ func (h *Handle) BeginUndo() Undoing {
 // Undo calls undo, and notes what its decisions undo. step is nil if that is not known.
 func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
 	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID, AfterPanic: u.afterPanic, OwnKeys: u.OwnKeys}
+	var key *stepKey
 	if step != nil {
-		note.Tries = step.tries
+		note.Tries, key = step.tries, &step.key
 		if reads := u.x.notes.clockReads[step.earlierReads:]; len(reads) > 0 {
 			note.DatedFrom = reads[0]
 		}
 	}
-	u.x.with(purpose{undoes: note, branch: u.x.current.purpose.branch}, undo)
+	u.x.with(purpose{undoes: note, branch: u.x.current.purpose.branch, undoneKey: key}, undo)
 }
 
 func (x *Execution) with(p purpose, fn func()) {
@@ -134,7 +139,7 @@ func (x *Execution) with(p purpose, fn func()) {
 
 // annotate gives a decision its note. If the history does not get that or does not have it, the execution remembers it.
 func (x *Execution) annotate(e *history.Event) {
-	writes := !x.replay.active
+	writes, key := !x.replay.active, x.keyDecision(e)
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
 			e.Extra = history.Note{ClockRead: x.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
@@ -169,7 +174,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && key == "" && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -179,7 +184,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key}, maxMissingBytes
 	if note.Guarded, note.Unlisted = guarded, unlisted; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}

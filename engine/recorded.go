@@ -35,6 +35,7 @@ func (h *Handle) Recorded(step Step) bool {
 // the marker, also if the code no longer asks. Call it before you derive something from the ID of the decision.
 func (h *Handle) keepDenial(decision history.Body) {
 	h.checkUse("start something")
+	h.replayRequestKey()
 	x := h.x
 	id, denied := x.denied[stepOf(decision)]
 	if !x.unwinding && (denied && id == x.nextID || x.nextIsPatch(patches.NotRecorded)) {

@@ -25,6 +25,8 @@ type (
 		// saved; nil: nothing.
 		Earlier  int32
 		Progress Payload
+		// Key is the same in all attempts. It does not count if a rewind or a fork has given the activity another one.
+		Key StepKey
 	}
 
 	// TaskCompleted arrives when an activity returned a result.
@@ -73,7 +75,7 @@ func (*TaskCanceled) Kind() Kind  { return KindTaskCanceled }
 func (*LocalTaskRun) Kind() Kind  { return KindLocalTaskRun }
 
 func (b *TaskScheduled) fields(c *pack.Codec) {
-	c.Array(pack.Count(7, b.Options != nil, b.Trace.State != "", b.SinceFirst != 0, b.Earlier != 0, b.Progress != nil), 7, 8, 9, 10, 11, 12)
+	c.Array(pack.Count(7, b.Options != nil, b.Trace.State != "", b.SinceFirst != 0, b.Earlier != 0, b.Progress != nil, !b.Key.IsZero()), 7, 8, 9, 10, 11, 12, 13)
 	pack.Text(c, &b.Name)
 	pack.Text(c, &b.Version)
 	pack.Binary(c, &b.Input)
@@ -86,6 +88,7 @@ func (b *TaskScheduled) fields(c *pack.Codec) {
 	pack.Number(c, &b.SinceFirst)
 	pack.Number(c, &b.Earlier)
 	pack.Binary(c, &b.Progress)
+	b.Key.field(c)
 }
 
 func (b *TaskCompleted) fields(c *pack.Codec) {

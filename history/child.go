@@ -33,6 +33,8 @@ type (
 		ReplacesEnded  bool
 		// Queue is where the child needs a place. Nil: where its tags say, or nowhere.
 		Queue *QueueEntry
+		// Generated is set if Instance is the [StepKey.Child] of this decision, so that no instance has had it before.
+		Generated bool
 	}
 
 	// SubOrchestrationInstanceCompleted arrives when a child completed.
@@ -67,7 +69,7 @@ func (*SubOrchestrationInstanceFailed) Kind() Kind    { return KindSubOrchestrat
 func (*SubOrchestrationInstanceCanceled) Kind() Kind  { return KindSubOrchestrationInstanceCanceled }
 
 func (b *SubOrchestrationInstanceCreated) fields(c *pack.Codec) {
-	c.Array(pack.Count(8, b.Trace.State != "", b.TellEnd != "", !b.ScheduledStart.IsZero(), b.ReplacesEnded, b.Queue != nil), 7, 8, 9, 10, 11, 12, 13)
+	c.Array(pack.Count(8, b.Trace.State != "", b.TellEnd != "", !b.ScheduledStart.IsZero(), b.ReplacesEnded, b.Queue != nil, b.Generated), 7, 8, 9, 10, 11, 12, 13, 14)
 	pack.Text(c, &b.Instance)
 	pack.Text(c, &b.Name)
 	pack.Text(c, &b.Version)
@@ -81,6 +83,7 @@ func (b *SubOrchestrationInstanceCreated) fields(c *pack.Codec) {
 	c.Time(&b.ScheduledStart)
 	c.Bool(&b.ReplacesEnded)
 	pointer(c, &b.Queue)
+	c.Bool(&b.Generated)
 }
 
 func (b *SubOrchestrationInstanceCompleted) fields(c *pack.Codec) {
@@ -169,7 +172,7 @@ func derivedExecution(e ExecutionID, how string) ExecutionID {
 	return ExecutionID(hex.EncodeToString(sum[:16]))
 }
 
-// ChildInstance returns the instance ID of a child whose parent chose none. Its length
+// ChildInstance returns the instance ID of a child whose parent chose none, and has no [Seed]. Its length
 // does not grow with the depth of nesting.
 func ChildInstance(parent ExecutionID, decision int32) InstanceID {
 	return InstanceID(fmt.Sprintf("%s:%04x", parent, decision))

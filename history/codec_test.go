@@ -132,6 +132,9 @@ func every() []Event {
 		{ID: 46, Time: at, Body: &TaskCancelRequested{TaskID: 43, Reason: "late", Grace: time.Minute}},
 		{ID: NoID, Time: at, Body: &TaskCompleted{TaskID: 43, Attempts: []Attempt{{Number: 1, Node: "w1", Release: "v2"}}}},
 		{ID: NoID, Time: at, Body: &SuspendedAbove{By: "order-1", Reason: "the bank is down"}},
+		{ID: 47, Time: at, Body: &TaskScheduled{Name: "t", Key: StepKey{1, 15: 2}}},
+		{ID: 48, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: StepKey{3}.Child(), Name: "shop.kid", Generated: true}},
+		{ID: 0, Time: at, Body: EditionRecord(2), Extra: Seed{4}.Extra()},
 	}
 }
 
@@ -256,7 +259,7 @@ func TestDecodeUnknownField(t *testing.T) {
 		}
 		for _, array := range grown {
 			known := *array
-			*array = append(slices.Clone(known.([]any)), make([]any, 6)...)
+			*array = append(slices.Clone(known.([]any)), make([]any, 16)...)
 			if err := decode(); !errors.Is(err, pack.ErrMalformed) || !strings.Contains(err.Error(), "a newer one has written it") {
 				t.Errorf("%s with fields of a newer version: %v", Describe(e), err)
 			}

@@ -100,7 +100,9 @@ func (l *line) failure(f *Failure) *line {
 
 func (l *line) tags(tags map[string]string) *line {
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
-		l.word(fmt.Sprintf("%s:%q", k, tags[k]))
+		if k != UndoneKeyTag {
+			l.word(fmt.Sprintf("%s:%q", k, tags[k]))
+		}
 	}
 	return l
 }

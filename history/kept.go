@@ -57,7 +57,7 @@ type KeptDecision struct {
 	Input  Payload
 	// Done is true if it has had its effect. Otherwise it runs again when the code repeats it.
 	Done bool
-	// Key and Outcome are set for a local activity: its [TaskKey], and its encoded [LocalTaskRun] if it is done.
+	// Key is the end of the idempotency key of an activity. Outcome is the encoded [LocalTaskRun] of a local one that is done.
 	Key     string `msgpack:",omitempty"`
 	Outcome []byte `msgpack:",omitempty"`
 	// Unclear says that it may have acted, although it is not done or keeps a failure.

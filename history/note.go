@@ -87,6 +87,11 @@ type Note struct {
 	// Changed is set on the result of an operation in a critical section if it has changed the state of its entity.
 	// Entities of other SDKs, and of Go code up to release 0.6, do not tell.
 	Changed bool
+	// Generated is set on the message with the start of a child whose ID no instance has had before.
+	Generated bool
+	// Key is the end of an activity's idempotency key after a rewind, for its undo. It is set on the first decision of a
+	// saga's step that has no [StepKey], and on an outcome that an operator has taken from another step.
+	Key string
 
 	// The other fields are for [ExecutionRewound].
 
@@ -103,6 +108,10 @@ type Note struct {
 	// RefusedUpdates are the updates before this event whose refusals the history has lost, oldest first. The code does
 	// not get them.
 	RefusedUpdates []UpdateNumber
+	// LostKeys has the bytes of each [StepKey] that the history has lost. If there are more than [MaxLostKeys], it is
+	// empty, and MoreLostKeys is set.
+	LostKeys     []byte
+	MoreLostKeys bool
 }
 
 // SagaAbove tells a child what [Note].InSaga could not say at its start. It is never recorded.
@@ -253,7 +262,8 @@ func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
-		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed))
+		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
+		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -297,6 +307,10 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.Overdue)
 	c.Bool(&n.Overrun)
 	c.Bool(&n.Changed)
+	c.Bool(&n.Generated)
+	pack.Text(c, &n.Key)
+	pack.Binary(c, &n.LostKeys)
+	c.Bool(&n.MoreLostKeys)
 }
 
 // bodyField stores a body that may be nil.

@@ -130,7 +130,7 @@ func (c *checks) stamp(s Reader, a Address, r *Record, t Turn, steps []history.S
 func taskKeyOf(execution history.ExecutionID, e history.Event) (first int32, key string, err error) {
 	switch b := e.Body.(type) {
 	case *history.TaskScheduled:
-		return e.ID - b.SinceFirst, history.TaskKey(execution, e.ID-b.SinceFirst), nil
+		return e.ID - b.SinceFirst, cmp.Or(b.Key.String(), history.TaskKey(execution, e.ID-b.SinceFirst)), nil
 	case *history.LocalTaskRun:
 		note, err := e.Note()
 		if err != nil || note.Local == nil {

@@ -137,6 +137,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	var start history.Body = started
 	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age, Unclear: child.Unclear}
+	note.Generated = b.Generated && fx.again == nil
 	if r.Entity == nil {
 		note.Caller, note.Home = r.Writer, r.Home
 	}
@@ -145,7 +146,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
-	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil {
+	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

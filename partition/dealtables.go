@@ -30,7 +30,7 @@ func dealingOf(t Table) dealing {
 		TableChildren, TableFormer, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
 		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, // under the slot of the queue's name
-		TableLimiters, TableLimiterKeys, TablePurged:
+		TableLimiters, TableLimiterKeys, TablePurged, rows.TableGenerations:
 		return dealing{slot: slotAtFront}
 	case TableTimers:
 		return dealing{slot: slotOfTimer}

@@ -62,6 +62,8 @@ func describe(key, value []byte) (string, error) {
 		return describePurged(key, value)
 	case rows.TablePurgedHashes:
 		return purged.Describe(key, value)
+	case rows.TableGenerations:
+		return describeGeneration(key, value)
 	case rows.TableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:

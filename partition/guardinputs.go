@@ -150,7 +150,7 @@ func (g *guarded) reuse(p pair, old *kept) error {
 		}
 		g.noteOldAnswer(e)
 	}
-	return returnOutcome(old, p.id, g.fx)
+	return returnOutcome(old, p.id, cmp.Or(old.TaskKey, old.DoneKey), g.fx)
 }
 
 // shownInputBytes bounds an input in a plan.

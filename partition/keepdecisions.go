@@ -92,7 +92,7 @@ func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
 	case d.Settled && d.Tries != nil:
 		k.TaskKey, k.Outcome = d.TaskKey(), history.EncodeEvents([]history.Event{*d.Tries.Failure})
 	case done, d.Settled:
-		k.Outcome = history.EncodeEvents([]history.Event{*d.Outcome})
+		k.DoneKey, k.Outcome = d.TaskKey(), history.EncodeEvents([]history.Event{*d.Outcome})
 	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
 		return nil, k // it begins again
 	default:

@@ -35,6 +35,8 @@ type kept struct {
 	Held *holding
 	// Item is set if this is no decision, but an item of a stream. Input is its value.
 	Item *history.ItemSpan
+	// DoneKey is the key with which an activity has succeeded, for its undo.
+	DoneKey string
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -62,6 +64,8 @@ func (k *kept) hasUnclearKey() (bool, error) {
 func (k *kept) encode() []byte {
 	fields := 2
 	switch {
+	case k.DoneKey != "":
+		fields = 13
 	case k.Item != nil:
 		fields = 12
 	case k.Mark != nil || k.Held != nil:
@@ -99,6 +103,7 @@ func (k *kept) fields(c *pack.Codec) {
 	rewind.MarkField(c, &k.Mark)
 	holdingField(c, &k.Held)
 	rows.ValueField(c, &k.Item)
+	pack.Text(c, &k.DoneKey)
 }
 
 // keep writes a row, which may exist.
@@ -184,15 +189,21 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 	}
 	if len(fx.again.Outcome) > 0 {
 		r.guard.noteOldAnswer(e)
-		return true, returnOutcome(fx.again, e.ID, fx)
+		return true, returnOutcome(fx.again, e.ID, "", fx)
 	}
 	intent, _ := history.IntentOf(e.Body)
 	return onlySends(intent), nil // the receiver has it
 }
 
-// returnOutcome gives a decision the outcome of a kept one.
-func returnOutcome(k *kept, id int32, fx *Effects) error {
+// returnOutcome gives a decision the outcome of a kept one. key is its [history.Note].Key.
+func returnOutcome(k *kept, id int32, key string, fx *Effects) error {
 	outcome, err := rows.DecodeEvent(k.Outcome)
+	if err == nil && key != "" {
+		var note history.Note
+		note, err = outcome.Note()
+		note.Key = key
+		outcome.Extra = note.Extra()
+	}
 	if err == nil {
 		outcome.Body = rewind.OutcomeFor(outcome.Body, id)
 		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome, old: true})

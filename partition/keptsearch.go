@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,8 +30,8 @@ func ReadKept(r Reader, a Address, g *history.Guard) (all []history.KeptDecision
 				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
 			})
 			d := &all[len(all)-1]
-			if k.Intent.Kind == history.KindLocalTaskRun {
-				d.Key, d.Outcome = k.TaskKey, slices.Clone(k.Outcome)
+			if d.Key = cmp.Or(k.TaskKey, k.DoneKey); k.Intent.Kind == history.KindLocalTaskRun {
+				d.Outcome = slices.Clone(k.Outcome)
 				if err = k.updateMark(nil, d.ID); err == nil && k.Mark.KeepsFailure(g) {
 					failed := &history.LocalTaskRun{Name: k.Intent.Name, Failure: oldFailure(k.Mark)}
 					d.Done, d.Outcome = true, history.EncodeEvents([]history.Event{{ID: d.ID, Body: failed}})

@@ -176,6 +176,8 @@ type Record struct {
 	EditionUnknown bool
 	// Quiet is set if code that lacks recorded steps has taken the last turn; see quiet.go.
 	Quiet bool
+	// Generation tells the executions with this ID apart; see generations.go.
+	Generation int64
 	// rewoundUpdates is when the newest update was sent that the code may have taken before a rewind; see
 	// refusedupdates.go. It stays when the run continues as new.
 	rewoundUpdates time.Time
@@ -205,7 +207,7 @@ func (r *Record) Encode() []byte {
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
-			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != ""))
+			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -331,6 +333,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.OnlyAbove)
 	pack.Text(c, &r.Above.By)
 	pack.Text(c, &r.Above.Reason)
+	pack.Number(c, &r.Generation)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

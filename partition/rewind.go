@@ -268,6 +268,8 @@ func (w *rewinding) resume(fx *Effects) error {
 		}
 		if !w.forked {
 			fx.again = &kept{TaskKey: d.TaskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
+		} else if fx.again = nil; d.HasStepKey() { // that belongs to the original
+			fx.again = &kept{TaskKey: history.TaskKey(w.r.Execution, d.ID-d.Body.(*history.TaskScheduled).SinceFirst)}
 		}
 		if w.r.IsClaiming() && d.IsWork() && !d.WasAskedToEnd(w.Cut) {
 			if err := w.hold(d, fx); err != nil {

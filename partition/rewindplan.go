@@ -45,6 +45,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		if note.Times, err = w.Times(); err != nil {
 			return nil, err
 		}
+		if err := w.NoteLostKeys(&note); err != nil {
+			return nil, err
+		}
 		note.RefusedUpdates = refused
 		w.extra = note.Extra()
 	}

@@ -47,6 +47,8 @@ type Turn struct {
 	KeepExecutions int
 	// NotesQuiet is set if the code of the episode lacks recorded steps.
 	NotesQuiet bool
+	// Secret is that of the cluster, for the seed of the next execution.
+	Secret history.Secret
 
 	choices     *history.Guard     // set if an operator has decided since the last turn
 	items       []history.ItemSpan // see [history.Note].Published

@@ -98,7 +98,9 @@ type CreateInstanceRequest struct {
 	// Reprise only: the orchestration is canceled if it runs for longer than this.
 	Timeout *durationpb.Duration `protobuf:"bytes,50001,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// Reprise only: where the run needs a place.
-	Queue         *QueueEntry `protobuf:"bytes,50020,opt,name=queue,proto3" json:"queue,omitempty"`
+	Queue *QueueEntry `protobuf:"bytes,50020,opt,name=queue,proto3" json:"queue,omitempty"`
+	// Reprise only: the client has generated instance_id for this start, so no run has had it before.
+	RandomId      bool `protobuf:"varint,50021,opt,name=random_id,json=randomId,proto3" json:"random_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +217,13 @@ func (x *CreateInstanceRequest) GetQueue() *QueueEntry {
 		return x.Queue
 	}
 	return nil
+}
+
+func (x *CreateInstanceRequest) GetRandomId() bool {
+	if x != nil {
+		return x.RandomId
+	}
+	return false
 }
 
 // OrchestrationIdReusePolicy lists the statuses in which an existing instance may be
@@ -2356,7 +2365,7 @@ var File_reprise_durabletask_v1_management_proto protoreflect.FileDescriptor
 
 const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\n" +
-	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\xd7\x06\n" +
+	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\xf6\x06\n" +
 	"\x15CreateInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -2371,7 +2380,8 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\frequest_time\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\vrequestTime\x125\n" +
 	"\atimeout\x18ц\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12:\n" +
-	"\x05queue\x18\xe4\x86\x03 \x01(\v2\".reprise.durabletask.v1.QueueEntryR\x05queue\x1a7\n" +
+	"\x05queue\x18\xe4\x86\x03 \x01(\v2\".reprise.durabletask.v1.QueueEntryR\x05queue\x12\x1d\n" +
+	"\trandom_id\x18\xe5\x86\x03 \x01(\bR\brandomId\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x02\n" +

@@ -38,6 +38,9 @@ func (m marks) addTo(e *history.Event) (err error) {
 
 // noteForReplay returns the part of a note on which decisions depend, or nil.
 func noteForReplay(e history.Event) ([]byte, error) {
+	if history.EditionOf(e.Body) > 0 { // it has the seed of the IDs
+		return e.Extra, nil
+	}
 	note, err := e.Note()
 	if _, ok := note.With.(*history.ExecutionStarted); ok { // its size counts for ShouldContinueAsNew
 		return e.Extra, nil

@@ -48,10 +48,11 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 	if work.Name, err = h.code.resolve(ctx, work); err != nil {
 		return req, err
 	}
+	random := c.ref.ID == ""
 	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
 	return leader.StartRequest{
 		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
-		Trace: c.trace(), Queue: queue, Reuse: reuse, SameOrchestrator: once,
+		Trace: c.trace(), Queue: queue, Reuse: reuse, SameOrchestrator: once, RandomID: random,
 	}, nil
 }
 

@@ -82,6 +82,7 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		Queue:     wire.QueueEntry(m.GetQueue()), Prepared: m.GetQueue().GetPrepared(),
 		Trace:    traceOf(ctx, m.GetParentTraceContext()),
 		Identity: who,
+		RandomID: m.GetRandomId() || m.GetInstanceId() == "",
 	}
 	req.SameOrchestrator = m.GetOrchestrationIdReusePolicy().GetAction() == durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
 	if d := m.GetTimeout(); d != nil {

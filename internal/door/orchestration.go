@@ -21,3 +21,7 @@ var NewCompoundCall func(orchestration any) CompoundCall
 // QuietNow is Now of a *reprise.Orchestration, for a time that gets into no input. A rewind does not count it as a read of
 // the clock.
 var QuietNow func(orchestration any) time.Time
+
+// NewKey returns an idempotency key for a request of a *reprise.Orchestration, as a UUID. Like the key of an activity, it
+// follows from the request, and no other request has it.
+var NewKey func(orchestration any, request []byte) string

@@ -94,6 +94,16 @@ func (k *Keys) add(line int, words []string) error {
 	return nil
 }
 
+// SecretForKeys returns a secret for idempotency keys, or nil if k is. It follows from the first key of the file, which a
+// rotation leaves in its place.
+func (k *Keys) SecretForKeys() []byte {
+	if k == nil {
+		return nil
+	}
+	sum := sha256.Sum256(append([]byte("reprise idempotency keys"), k.all[0].secret...))
+	return sum[:]
+}
+
 // IDs returns the IDs of the keys, in the order of the file.
 func (k *Keys) IDs() (ids []string) {
 	for _, key := range k.all {

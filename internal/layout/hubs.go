@@ -32,6 +32,8 @@ type Settings struct {
 	Withdrawn map[history.TaskHub][]string `json:",omitempty"`
 	// Moved has those of them whose runs other releases may take.
 	Moved map[history.TaskHub][]string `json:",omitempty"`
+	// Secret never changes. The idempotency keys of all task hubs follow from it.
+	Secret history.Secret `json:",omitempty"`
 }
 
 // Hub returns the settings of a task hub.

@@ -102,6 +102,9 @@ func (s scene) run() (all []history.Event, _ error) {
 		for _, b := range append([]history.Body{history.OrchestratorStarted{}}, next...) {
 			arrived = append(arrived, history.Event{ID: history.NoID, Time: now, Body: b})
 		}
+		if len(all) == 0 && !s.seed.IsZero() {
+			arrived[1].Extra = s.seed.Extra()
+		}
 		episode, err := x.Run(arrived)
 		if all = slices.Concat(all, arrived, episode.Decided); err != nil || x.Ended() {
 			return all, err

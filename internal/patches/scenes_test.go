@@ -31,6 +31,7 @@ type scene struct {
 	result       history.Payload    // of each activity
 	refusal      string             // of the first start
 	overrun      *history.Failure
+	seed         history.Seed
 }
 
 func (s scene) registry(options ...reprise.RegistryOption) *reprise.Registry {
@@ -162,6 +163,9 @@ var scenes = map[string]scene{
 		return show(o, errors.Is(err, reprise.ErrOutcomeUnknown))
 	}},
 
+	patches.RequestKey: {marker: true, seed: history.Seed{1}, result: history.Payload(`{"Status":200,"URL":"http://127.0.0.1/charge"}`), code: func(o *reprise.Orchestration) error {
+		return errorOf(durablehttp.Call(o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge/" + o.NewID()}))
+	}},
 	patches.Edition: {marker: true, code: func(o *reprise.Orchestration) error {
 		return show(o, map[bool]int{true: 1, false: 2}[oldruns.HasOldRules(o)])
 	}},

@@ -52,6 +52,7 @@ const (
 	Skipped        = "reprise.skipped-"
 	CodecError     = "reprise.codec-error"
 	DefaultVersion = "reprise.default-version"
+	RequestKey     = "reprise.request-key: "
 )
 
 // Row describes a correction or a marker.
@@ -118,4 +119,5 @@ var Table = map[string]Row{
 	Skipped:        {0, 0, "a wait has skipped a message; its number and the reason follow"},
 	CodecError:     {0, 0, "the codec has failed; package codecs has the forms"},
 	DefaultVersion: {0, 0, "the run continues with the default version of its orchestrator"},
+	RequestKey:     {8, 0, "the idempotency key of a durable HTTP call follows"},
 }

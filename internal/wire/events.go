@@ -89,7 +89,7 @@ func FromEvent(e history.Event, instance history.InstanceID) (*durabletask.Histo
 		}
 		return nil, fmt.Errorf("event %d has the body %T, which has no wire form", e.ID, e.Body)
 	}
-	m.ProtoReflect().SetUnknown(e.Extra)
+	m.ProtoReflect().SetUnknown(e.PublicExtra())
 	return m, nil
 }
 

@@ -31,5 +31,5 @@ func CanReadAll(release string) bool {
 // CanRead reports whether the Go workers of a release can replay an event.
 func CanRead(release string, e history.Event) bool {
 	p, isPatch := e.Body.(*history.PatchApplied)
-	return !isPatch || CanReadAll(release) || patches.Table[patches.NameOf(p.Patch)].Level <= levelOfRelease[release]
+	return !isPatch || CanReadAll(release) || e.Seed().IsZero() && patches.Table[patches.NameOf(p.Patch)].Level <= levelOfRelease[release]
 }

@@ -309,6 +309,9 @@ func (a *attempt) idempotencyKey(scheduled *history.TaskScheduled) string {
 	if a.row.TaskKey != "" {
 		return string(a.id.Hub) + "/" + string(a.id.Instance) + "/" + a.row.TaskKey
 	}
+	if !scheduled.Key.IsZero() {
+		return string(a.id.Hub) + "/" + string(a.id.Instance) + "/" + scheduled.Key.String()
+	}
 	return IdempotencyKey(ExecutionKey{Hub: a.id.Hub, Instance: a.id.Instance, Execution: a.id.Execution}, a.id.TaskID-scheduled.SinceFirst)
 }
 

@@ -81,6 +81,8 @@ type Config struct {
 	// FormatLevel returns that of the cluster, for the code of orchestrators. It is never below the oldest level at
 	// which nodes work. Nil: [history.NewestLevel].
 	FormatLevel func() int
+	// Secret returns that of the cluster. It does not block. Nil: there is none, and steps have the keys of their places.
+	Secret func() history.Secret
 	// RetryJitter lengthens the waits before retries as their [history.Jitter] allows. Without it, they are exact.
 	RetryJitter bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything

@@ -117,10 +117,13 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		dl.discardRecorded(m)
 		return nil
 	}
-	dl.instances.create(in, started)
+	seed, err := dl.instances.createSeeded(in, started, note.Generated || partition.HasGeneratedID(in.ref.ID, started))
+	if err != nil {
+		return err
+	}
 	in.record.FollowsUnclear = note.Unclear != ""
 	in.record.Home = note.Home
-	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, nil
+	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, seed
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
 	}

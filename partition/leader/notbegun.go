@@ -190,9 +190,10 @@ func (ac *activities) isUnsent(a *attempt) bool {
 }
 
 // neverBegan reports whether an activity deserves the mark [history.FailureNotBegun] if it ends now. One with
-// a TaskKey may have run before a rewind.
+// the TaskKey of another execution may have run before a rewind.
 func (ac *activities) neverBegan(a *attempt) bool {
-	return ac.isUnsent(a) && !a.row.MayHaveActed && a.row.TaskKey == "" && ac.knowsAllOf(a.instance)
+	newKey := a.row.TaskKey == "" || a.row.TaskKey == history.TaskKey(a.id.Execution, a.id.TaskID)
+	return ac.isUnsent(a) && !a.row.MayHaveActed && newKey && ac.knowsAllOf(a.instance)
 }
 
 // knowsAllOf reports whether the leader may say that a step of an instance never began. After a backup, the old

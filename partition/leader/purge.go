@@ -96,6 +96,9 @@ func (is *instances) purge(in *loadedInstance) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := partition.KeepGeneration(&is.state, is.cfg.secret(), in.addr, in.record, true); err != nil {
+		return err
+	}
 	is.purged(in)
 	return is.answers.refuseUntil(in.addr, newest)
 }

@@ -40,6 +40,8 @@ type StartRequest struct {
 	SameOrchestrator bool `msgpack:",omitempty"`
 	// Scheduled is nil unless this restarts a run of a schedule.
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
+	// RandomID says that the ID was generated for this start, so a purge need not remember it.
+	RandomID bool `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
@@ -127,13 +129,16 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
 	before := in.record
-	l.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, started))
+	seed, err := l.instances.createSeeded(in, joinSchedule(r.Scheduled, in.ref.ID, started), r.RandomID)
+	if err != nil {
+		return err
+	}
 	if err := l.lanes.tellReopened(in, before); err != nil {
 		return err
 	}
 	r.noteRestart(in)
 	m := l.answers.newMessage(q, started)
-	if r.ScheduledStart.After(l.now) {
+	if m.Event.Extra = seed; r.ScheduledStart.After(l.now) {
 		return l.episodes.scheduleStart(in, m)
 	}
 	if r.Queue != nil {

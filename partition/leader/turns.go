@@ -18,6 +18,7 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 	if !ep.cfg.RetryJitter {
 		t.Episode.Jitter = nil
 	}
+	t.Secret = ep.cfg.secret()
 	pending, key := in.record.Status == history.Pending, ep.instances.key(in)
 	if err := ep.activities.listOpen(in, t, taken); err != nil {
 		return err

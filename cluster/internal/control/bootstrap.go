@@ -146,6 +146,7 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	_, _ = rand.Read(id[:]) // never fails
 	first := layout.New(hex.EncodeToString(id[:]), nodes, cmp.Or(b.partitions, DefaultPartitions(len(nodes))))
 	first.FormatLevel = level
+	first.Secret = first.WithSecret().Secret
 	first = withZones(first, b.members)
 	first.OtherHubs = history.DefaultHubSettings()
 	p := &local.Proposal{Proposer: b.self, Layout: first}

@@ -136,7 +136,7 @@ func (s *System) begin(ctx context.Context, log *raftlog.Leadership, generation 
 		current, stored = p.Layout, p.Layout.Encode()
 	}
 	recovered := current.AfterRecovery(s.layouts.Newest(), generation)
-	next := recovered.WithFormatLevel(s.layouts.DueLevel(recovered))
+	next := recovered.WithFormatLevel(s.layouts.DueLevel(recovered)).WithSecret()
 	if next == current {
 		if bytes.Equal(stored, current.Encode()) {
 			return current, nil

@@ -171,7 +171,7 @@ func (u *Upgrades) raise(ctx context.Context, level int) error {
 		if joined || l.FormatLevel != level-1 {
 			return l
 		}
-		return l.WithFormatLevel(level)
+		return l.WithFormatLevel(level).WithSecret()
 	})
 	if err != nil {
 		return err

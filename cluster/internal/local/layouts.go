@@ -67,6 +67,14 @@ func (ls *Layouts) FormatLevel() int {
 	return layout.OldestLevel
 }
 
+// Secret returns that of the cluster; nil while it has none.
+func (ls *Layouts) Secret() history.Secret {
+	if l := ls.Current(); l != nil {
+		return l.Secret
+	}
+	return nil
+}
+
 // Hub returns the settings of a task hub. Nobody can change those of [jobs.Hub]: a limit for all others
 // would keep an operator from starting a job.
 func (ls *Layouts) Hub(name history.TaskHub) history.HubSettings {

@@ -131,7 +131,7 @@ func (l *workload) checkCanceled(book *ledger) {
 					tidied++ // no other activity completes
 				}
 			}
-			key := fmt.Sprintf("%s/%s/%s/%d", ref.Hub, ref.ID, got.Execution, task)
+			key := keyOf(ref, got.Execution, events, task)
 			if want := map[bool]int{true: 1}[began]; asked != want || tidied != want || began && !book.did(key) {
 				l.complain("G4: %s began: %v; it scheduled its cleanup %d times; %d results are recorded; the ledger has the cleanup: %v", ref.ID, began, asked, tidied, book.did(key))
 			}

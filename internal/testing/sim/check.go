@@ -174,7 +174,7 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 			if scheduled[b.TaskID] == nil {
 				complain("G4: event %d: result of activity %d, which was never scheduled", i, b.TaskID)
 			}
-			key := fmt.Sprintf("%s/%s/%s/%d", a.ref.Hub, a.ref.ID, a.execution, b.TaskID)
+			key := keyOf(a.ref, a.execution, events, b.TaskID)
 			if !book.did(key) {
 				complain("G4: event %d: activity %s is recorded as completed; the ledger knows no such effect", i, key)
 			}
@@ -228,6 +228,17 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 		complain("G3: the execution ended %d times", ends)
 	}
 	return wrong
+}
+
+// keyOf returns the idempotency key of an activity in a history without a rewind.
+func keyOf(ref leader.InstanceRef, execution history.ExecutionID, events []history.Event, task int32) string {
+	key := history.TaskKey(execution, task)
+	for _, e := range events {
+		if b, ok := e.Body.(*history.TaskScheduled); ok && e.ID == task && !b.Key.IsZero() {
+			key = b.Key.String()
+		}
+	}
+	return fmt.Sprintf("%s/%s/%s", ref.Hub, ref.ID, key)
 }
 
 // did reports whether an attempt of the activity succeeded.

@@ -113,7 +113,7 @@ func (c *client) holdFrozen(ctx context.Context, book *ledger) (saved *backup, r
 		}
 		for _, e := range events {
 			if done, ok := e.Body.(*history.TaskCompleted); ok {
-				recorded = append(recorded, fmt.Sprintf("%s/%s/%s/%d", a.ref.Hub, a.ref.ID, a.execution, done.TaskID))
+				recorded = append(recorded, keyOf(a.ref, a.execution, events, done.TaskID))
 			}
 		}
 	}

@@ -5,7 +5,6 @@ package sim
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -87,7 +86,7 @@ func (l *workload) checkParcels(book *ledger) {
 		for _, e := range events {
 			if f := history.FailureIn(e.Body); f != nil && f.MayHaveActed {
 				want = `"unknown"`
-			} else if book.did(fmt.Sprintf("%s/%s/%s/%d", ref.Hub, ref.ID, got.Execution, e.ID)) {
+			} else if book.did(keyOf(ref, got.Execution, events, e.ID)) {
 				want = `"shipped"`
 			}
 		}

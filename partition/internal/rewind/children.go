@@ -29,7 +29,7 @@ func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild) {
 				execution := p.Decisions[e.ID].execution
 				// A worker names a child after its action. Extra is set if that has another ID than the decision.
 				namedAfterAction := len(e.ExtraBehindNote()) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":")
-				generated := unused[b.Instance] || namedAfterAction ||
+				generated := b.Generated || unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
 					lost = append(lost, history.KeptChild{Instance: b.Instance})

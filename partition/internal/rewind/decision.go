@@ -25,6 +25,7 @@ type Decision struct {
 	notBegun    bool   // it was canceled before it began
 	InputSum    uint64 // xxhash of its payload, if that is large
 	Tries       *Tries // of an activity; see joinTries
+	notedKey    string // see [history.Note].Key
 	Skipped     bool   // it does not run again, because another try has the result; see skipRetried
 
 	DecidedBy history.ExecutionID // unlike execution, a fork does not change it

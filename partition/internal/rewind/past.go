@@ -147,7 +147,7 @@ func (p *Past) addNote(e history.Event) error {
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)
 	}
-	if note.Local != nil {
+	if d.notedKey = note.Key; note.Local != nil {
 		p.addLocal(d, note.Local)
 	}
 	return err

@@ -69,7 +69,7 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 		}
 		f := failure{input: d.request().input}
 		f.intent, _ = history.IntentOf(d.Body)
-		if of, _, cut := strings.Cut(string(f.intent.Target), ":"); cut && executions[history.ExecutionID(of)] {
+		if of, _, cut := strings.Cut(string(f.intent.Target), ":"); cut && executions[history.ExecutionID(of)] || !history.KeyOfChild(f.intent.Target).IsZero() {
 			f.intent.Target = "" // each try gets another generated ID
 		}
 		oldest := failure{row: -1}

@@ -51,7 +51,7 @@ func (w *Plan) joinTries(shared map[int32]SharedTries) {
 		}
 		t := d.Tries
 		if !t.Inherited {
-			t.Key = history.TaskKey(d.execution, t.First.ID)
+			t.Key = w.Past.keyOf(d, t.First)
 		}
 		t.Unclear = t.Unclear || d.IsUnclear()
 		if d.Row < w.Cut {

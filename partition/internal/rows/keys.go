@@ -66,6 +66,7 @@ const (
 	TableQueueBookings Table = 52
 	TableFormer        Table = 55
 	TablePurgedHashes  Table = 56
+	TableGenerations   Table = 60
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -82,6 +83,7 @@ var tableNames = map[Table]string{
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings", TableFormer: "former", TablePurgedHashes: "purged-hashes",
+	TableGenerations: "generations",
 }
 
 // String returns the table's name.

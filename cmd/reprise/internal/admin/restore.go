@@ -103,7 +103,7 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 		p.Note("a later backup shows that the frozen cluster was thawed, so this restore is like one with --thawed")
 	}
 	if !made.Seamless {
-		p.Note("a run that now takes another path, such as after a lost message, gets other idempotency keys; compare the runs that were open with your services")
+		p.Note("runs in other languages, and those that began below format level 8, get other idempotency keys if they now take another path; compare such runs with your services")
 	}
 	if !b.Frozen && made.Partitions != b.Partitions {
 		p.Note("the cluster was not frozen for this backup, so what it did after %s is lost or runs again; if it still works, freeze it and back it up first", writtenAt(b.Time))

@@ -1,0 +1,16 @@
+package workerwire
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A worker of release 0.6 may begin a run that has a seed. It must not continue one that has taken it.
+func TestOldWorkersReadNoRunWithDerivedKeys(t *testing.T) {
+	seed := history.Seed{1}.Extra()
+	offered, taken := history.Event{Body: &history.ExecutionStarted{}, Extra: seed}, history.Event{Body: history.EditionRecord(2), Extra: seed}
+	if !CanRead("0.6", offered) || !CanRead("0.6", history.Event{Body: taken.Body}) || CanRead("0.6", taken) || !CanRead("0.7", taken) {
+		t.Error("only the record that the seed is taken must keep an old worker away")
+	}
+}
