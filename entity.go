@@ -122,7 +122,8 @@ type EntityReference interface {
 //	func withdraw(e *reprise.EntityContext, a *Acct, m Money) (Balance, error)
 //
 // If the function returns an error or panics, the operation has no effect: the state stays
-// as it was, and nothing that the operation sent is delivered.
+// as it was, and nothing that the operation sent is delivered. An error is final. A panic parks the
+// entity: its operations wait for a release that does not panic.
 type Operation[State, In, Out any] struct{ plain operation }
 
 type operation struct {

@@ -71,17 +71,20 @@ type EntityInfo struct {
 	// Older says that a newer release has written the state. Unless Fit is [history.FitAny], the run leaves
 	// an operation to other code if it would lose fields of that release.
 	Older bool
+	// ParksPanics says that an operation which panics gets no result; see [EntityRun.Panicked]. Otherwise it fails.
+	ParksPanics bool
 }
 
 // EntityRun runs operations of one entity, one after the other. Each one gets a state that
 // is freshly decoded, so it sees the same in a long run as alone. It is not safe for concurrent use.
 type EntityRun struct {
-	code  *EntityCode
-	info  EntityInfo
-	value any // pointer to a decoded state that no operation has seen; nil: there is none
-	unfit *history.UnfitError
-	batch history.Batch
-	bytes int // size of the results, and of what is sent
+	code     *EntityCode
+	info     EntityInfo
+	value    any // pointer to a decoded state that no operation has seen; nil: there is none
+	unfit    *history.UnfitError
+	panicked *OperationPanic
+	batch    history.Batch
+	bytes    int // size of the results, and of what is sent
 	// rewritten is set once this code has encoded the state.
 	rewritten bool
 	// outage is the transient error that the last operation has met.
@@ -96,20 +99,32 @@ func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
 // Batch returns the outcome of the operations so far.
 func (r *EntityRun) Batch() history.Batch { return r.batch }
 
-// Full reports whether the run should end, because it has much to record or is [EntityRun.Unfit].
+// Full reports whether the run should end, because it has much to record, is [EntityRun.Unfit] or has [EntityRun.Panicked].
 func (r *EntityRun) Full() bool {
-	return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent || r.unfit != nil
+	return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent || r.unfit != nil || r.panicked != nil
 }
 
 // Unfit says why the last operation has no result: the code does not fit it as well as [EntityInfo].Fit
 // demands. It returns nil if all operations have results.
 func (r *EntityRun) Unfit() *history.UnfitError { return r.unfit }
 
+// OperationPanic is the panic of an operation that waits for other code.
+type OperationPanic struct {
+	Failure *history.Failure
+	// Sites are the innermost source lines of the user's code ("file.go:12"). Unlike Failure, they are never encrypted.
+	Sites []string
+}
+
+const maxPanicSites = 5
+
+// Panicked returns the panic because of which the last operation has no result, or nil.
+func (r *EntityRun) Panicked() *OperationPanic { return r.panicked }
+
 const maxRunBytes = 4 << 20
 
-// Do runs an operation. Unless the run is [EntityRun.Unfit] then, its result is in
-// [EntityRun.Batch], even if it panics or ends the goroutine with runtime.Goexit; in the second
-// case Do does not return. trace is the trace of the operation; zero if it is not traced.
+// Do runs an operation. Unless the run is [EntityRun.Unfit] then, or has [EntityRun.Panicked], its result
+// is in [EntityRun.Batch]. If the operation calls runtime.Goexit, that counts as a panic, and Do does not
+// return. trace is the trace of the operation; zero if it is not traced.
 func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payload) {
 	e := &EntityContext{
 		codec: &codecs.Scope{Codec: r.code.codec, Outage: &r.outage}, logger: r.code.logger, info: r.info, operation: operation, trace: trace,
@@ -123,13 +138,16 @@ func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payl
 	returned := false
 	defer func() {
 		e.over = true
+		var panicked *OperationPanic
 		switch v := recover(); {
 		case v != nil:
 			failure = FailureOf(r.code.codec, &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()})
+			panicked = &OperationPanic{failure, engine.PanicSites(maxPanicSites)}
 		case !returned:
 			failure = FailureOf(r.code.codec, &PanicError{Value: "the operation called runtime.Goexit"})
+			panicked = &OperationPanic{Failure: failure}
 		}
-		r.settle(e, result, failure)
+		r.settle(e, result, failure, panicked)
 	}()
 	engine.CallUser(func() {
 		var err error
@@ -210,7 +228,7 @@ func (r *EntityRun) leavesToOthers(e *EntityContext, failed bool) bool {
 }
 
 // settle records the outcome of an operation. A failed operation changes nothing.
-func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *history.Failure) {
+func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *history.Failure, panicked *OperationPanic) {
 	if r.waitsForCodec() {
 		return
 	}
@@ -219,6 +237,10 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 			failure = &history.Failure{Message: fmt.Sprintf("state of entity %q: an interceptor has dropped the error", r.code.name)}
 		}
 		r.value, r.unfit = nil, &history.UnfitError{Kind: e.unfit, Failure: failure, Why: e.why}
+		return
+	}
+	if panicked != nil && r.info.ParksPanics {
+		r.value, r.panicked = nil, panicked
 		return
 	}
 	if failure != nil {

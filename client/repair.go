@@ -68,9 +68,10 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 
 // LetFail lets an orchestration fail that is parked for a panic, or because one of Microsoft's SDKs has found that
 // its code does not fit the history. Its code runs again and is not parked, so its sagas undo their
-// steps. If an update handler has panicked, only that update fails.
+// steps. If an update handler has panicked, only that update fails. If id is that of an entity, only
+// the operation fails that has panicked.
 //
-// LetFail returns when the request is committed. The error is [ErrStale] if the orchestration is not parked for one
+// LetFail returns when the request is committed. The error is [ErrStale] if the instance is not parked for one
 // of these reasons.
 func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
 	what := c.changes(id, "let-fail", "let %q fail", id)

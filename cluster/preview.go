@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Preview says what a change would do to an orchestration, or a purge to an entity. It changes nothing. An event
-// needs no name yet. Errors: [leader.ErrNotFound], [leader.ErrInvalid].
+// Preview says what a change would do to an orchestration, or a purge or a let-fail to an entity. It changes
+// nothing. An event needs no name yet. Errors: [leader.ErrNotFound], [leader.ErrInvalid].
 func (n *Node) Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error) {
 	if err := validatePreview(c); err != nil {
 		return history.Preview{}, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
@@ -22,6 +22,9 @@ func (n *Node) Preview(ctx context.Context, ref leader.InstanceRef, c history.Ch
 	c = withGuard(c)
 	if ref.ID.IsEntity() && c.Action == history.Purge {
 		return n.previewEntityPurge(ctx, ref)
+	}
+	if ref.ID.IsEntity() && c.Action == history.LetFail {
+		return n.previewEntityLetFail(ctx, ref)
 	}
 	return n.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
 }
@@ -107,6 +110,20 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 
 func (n *Node) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
 	return route.Forecast.Invoke(ctx, n.router, req)
+}
+
+func (n *Node) previewEntityLetFail(ctx context.Context, ref leader.InstanceRef) (history.Preview, error) {
+	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	if err != nil {
+		return history.Preview{}, err
+	}
+	if !slices.ContainsFunc(e.Causes, history.Cause.MayLetFail) {
+		return history.Preview{Refusal: "It is not parked for a panic."}, nil
+	}
+	return history.Preview{Consequences: []string{
+		"Its next operation runs again. If it still panics, it fails, and the state stays as it is.",
+		"The operations behind it then run. The next panic parks the entity again.",
+	}}, nil
 }
 
 func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {

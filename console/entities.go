@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ type entity struct {
 	Why *explanation
 }
 
+// MayLetFail reports whether its next operation has panicked.
+func (e entity) MayLetFail() bool { return slices.ContainsFunc(e.Causes, history.Cause.MayLetFail) }
+
 func loadEntity(ctx context.Context, v *visit) (_ any, err error) {
 	var e entity
 	if e.EntityDetail, err = v.client.DescribeEntity(ctx, v.id()); err == nil {
@@ -68,10 +72,13 @@ func loadEntity(ctx context.Context, v *visit) (_ any, err error) {
 	return e, err
 }
 
-// planEntity plans a signal, a call, or the dismissal of failed signals.
+// planEntity plans a signal, a call, the failure of an operation, or the dismissal of failed signals.
 func planEntity(ctx context.Context, v *visit) (*plan, error) {
 	if v.Get("action") == "dismiss" {
 		return planDismiss(ctx, v)
+	}
+	if v.Get("action") == string(history.LetFail) {
+		return planLetOperationFail(ctx, v)
 	}
 	operation := v.Get("operation")
 	p := &plan{Verb: "Signal", Subject: v.Get("id"), Back: v.Of(v.id()), Fields: []field{dataField}}
@@ -99,5 +106,12 @@ func planEntity(ctx context.Context, v *visit) (*plan, error) {
 	if e.QueueLength > 0 {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("It waits behind %s.", count(e.QueueLength, "other request")))
 	}
+	return p, err
+}
+
+func planLetOperationFail(ctx context.Context, v *visit) (p *plan, err error) {
+	p = &plan{Verb: "Let fail", Subject: "the next operation of " + v.Get("id"), Back: v.Of(v.id()), Danger: true}
+	p.do = func() (string, error) { return p.Back, v.client.LetFail(ctx, v.id()) }
+	p.Preview, err = v.client.Preview(ctx, v.id(), history.Change{Action: history.LetFail})
 	return p, err
 }

@@ -29,6 +29,8 @@ func TestLetFail(t *testing.T) {
 	}
 	r := reprise.NewRegistry()
 	reprise.Bind(r, order, func(*reprise.Orchestration, string) (string, error) { panic(evil) })
+	jammed := reprise.NewOperation[int, int](reprise.NewEntity[int]("jammed"), "turn")
+	reprise.Bind(r, jammed, func(*reprise.EntityContext, *int, int) (int, error) { panic(evil) })
 	node, err := embedded.Start(ctx, cluster.Config{Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 1, Logger: slog.New(slog.DiscardHandler)}, r)
 	must(err)
 	defer func() { must(node.Stop(context.Background())) }()
@@ -50,4 +52,16 @@ func TestLetFail(t *testing.T) {
 			t.Fatalf("%s is %v: %v", id, in.Status, err)
 		}
 	}
+
+	await := func(ok func(history.EntityDetail) bool) {
+		for e := (history.EntityDetail{}); !ok(e); {
+			e, err = s.client.DescribeEntity(ctx, "@jammed@a")
+			must(err)
+		}
+	}
+	must(s.client.SignalEntity(ctx, "@jammed@a", jammed.Name(), []byte("1")))
+	await(func(e history.EntityDetail) bool { return e.Parked != "" })
+	s.expect(s.ask("entity?hub=shop&id=@jammed@a", nil), http.StatusOK, "Let fail")
+	s.expect(s.ask("act", s.dialog("id=@jammed@a&action=let-fail", "state stays as it is")), http.StatusSeeOther, "")
+	await(func(e history.EntityDetail) bool { return e.FailedCount == 1 })
 }

@@ -78,6 +78,8 @@ type Activity struct {
 	Panic *history.Failure
 	// Failures counts the failed attempts that have not asked for a wait.
 	Failures int
+	// Interruptions counts the attempts that were repeated because they showed no sign of life.
+	Interruptions int
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -96,6 +98,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Interruptions > 0:
+		fields = 42
 	case a.Home() != "":
 		fields = 41
 	case a.Failures > 0:
@@ -175,6 +179,7 @@ func (a *Activity) fields(c *pack.Codec) {
 	rows.ValueField(c, &a.Panic)
 	pack.Number(c, &a.Failures)
 	pack.Text(c, &home)
+	pack.Number(c, &a.Interruptions)
 	a.setCaller(caller, home)
 }
 

@@ -146,6 +146,7 @@ func stored() map[string][2][]byte {
 		"caller":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Options: &history.TaskOptions{Caller: 1 << 63}}).Encode()},
 		"failures":    {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 4, Failures: 3}).Encode()},
 		"code-fails":  {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", Retries: []history.CodeRetry{{Kind: history.WaitsForActivity, Attempt: 4, Failures: 3}}}).Encode()},
+		"interrupted": {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, MayHaveActed: true, Interruptions: 2}).Encode()},
 		"last-panic":  {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 2, Panic: &history.Failure{Type: "panic", Stack: "f"}}).Encode()},
 		"asked":       {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, CloseBy: at(1), Canceled: true, CancelReason: "late"}).Encode()},
 		"resumes":     {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Progress: true, Resumes: true, Declared: at(1)}).Encode()},

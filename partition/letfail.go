@@ -12,7 +12,8 @@ func (r *Record) MayLetFail() bool {
 	return r.Parked.Cause == Panicked || r.Parked.Cause == Nondeterministic && r.Worker != nil
 }
 
-// LetFail lets such an instance have turns again, in which its failure takes its course.
+// LetFail lets such an instance have turns again, in which its failure takes its course. For an entity,
+// that holds for its next operation.
 func LetFail(s Store, a Address, r *Record, now time.Time) error {
 	unpark(s, a, r)
 	r.LetFail, r.Updated = true, now

@@ -151,6 +151,9 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 	}
 	return ReadActivities(f.state, a, func(id int32, x *Activity) bool {
 		left, f.rows = left-1, f.rows-1
+		if f.noteIdle(a, rec, id, x, t) {
+			return false
+		}
 		if x.Name != t.Name || !x.Outside.IsZero() || x.Canceled {
 			return left > 0
 		}

@@ -30,6 +30,8 @@ type Surroundings struct {
 	NoRoom func(a Address, taskID int32, activity *Activity) error
 	// Held returns the hold of the limiter for which an activity waits, or nil. It may be nil.
 	Held func(a Address, taskID int32, activity *Activity) *history.LimiterWait
+	// Idle returns what there is to say about the signs of life of a running attempt. It may be nil.
+	Idle func(a Address, rec *Record, taskID int32) IdleAttempt
 	// Silent reports whether the workers that get the turns of an instance have all stopped answering. Nil: none has.
 	Silent func(Address, *Record) bool
 }

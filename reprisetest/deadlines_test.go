@@ -79,8 +79,13 @@ func TestDeadlineKeepsItsPlaceAmongMessages(t *testing.T) {
 				var failed atomic.Bool
 				r := c.rules.registry()
 				reprise.Bind(r, holdTender, func(o *reprise.Orchestration, s tender) ([]string, error) { return s.hold(o, c.continues) })
-				reprise.Bind(r, reviewOffer, reprise.NoOutput(func(context.Context, string) error {
-					time.Sleep(c.review) // simulated; offers pile up meanwhile
+				reprise.Bind(r, reviewOffer, reprise.NoOutput(func(ctx context.Context, _ string) error {
+					for end := time.Now().Add(c.review); time.Now().Before(end); {
+						time.Sleep(5 * time.Minute) // simulated; offers pile up meanwhile
+						if err := reprise.Heartbeat(ctx, nil); err != nil {
+							return err
+						}
+					}
 					if c.rewound && !failed.Swap(true) {
 						return errors.New("the registry of bidders is down")
 					}

@@ -160,7 +160,8 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	}
 	byHand := Advice{"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}
 	switch inGo, differs := a.onGoActivity(c); {
-	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease, codeOf(c) == reason.Withdrawn, codeOf(c) == reason.WorkerLostNode:
+	case codeOf(c) == reason.ActivityReleaseAway, codeOf(c) == reason.KeptForRelease, codeOf(c) == reason.Withdrawn, codeOf(c) == reason.WorkerLostNode,
+		codeOf(c).Is(reason.Idle):
 		return append(a.onReason(codeOf(c), c), byHand)
 	case differs:
 		first = inGo

@@ -62,7 +62,7 @@ func urgencyOfActivity(c history.Cause) urgency {
 		return blocked
 	case c.State == history.ActivityByToken:
 		return outside
-	case c.LastFailure != "":
+	case c.LastFailure != "", codeOf(c).Is(reason.Idle):
 		return failing
 	case c.State == history.ActivityQueued, c.State == history.ActivityLimited, c.State == history.ActivityHubLimited, c.State == history.ActivitySuspect,
 		c.State == history.ActivityNeedsPermit:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -14,9 +15,13 @@ type parkedService struct {
 	backend Backend
 }
 
-// LetFail lets an orchestration fail that is parked instead.
+// LetFail lets an orchestration, or the next operation of an entity, fail that is parked instead.
 func (s *parkedService) LetFail(ctx context.Context, m *reprisev1.LetFailRequest) (*reprisev1.LetFailResponse, error) {
-	ref, who, err := changedInstance(ctx, m.GetInstanceId())
+	ref, err := repaired(ctx, m.GetInstanceId(), history.NoID)
+	if err != nil {
+		return nil, err
+	}
+	who, err := identity(ctx)
 	if err != nil {
 		return nil, err
 	}

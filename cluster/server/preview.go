@@ -21,7 +21,7 @@ type previewService struct {
 // PreviewChange says what a change would do.
 func (s *previewService) PreviewChange(ctx context.Context, m *reprisev1.PreviewChangeRequest) (*reprisev1.Preview, error) {
 	change, refOf := wire.Change(m.GetChange()), instanceRef
-	if change.Action == history.Purge && history.InstanceID(m.GetInstanceId()).IsEntity() {
+	if (change.Action == history.Purge || change.Action == history.LetFail) && history.InstanceID(m.GetInstanceId()).IsEntity() {
 		refOf = entityRef
 	}
 	ref, err := refOf(ctx, m.GetInstanceId())

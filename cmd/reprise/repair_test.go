@@ -50,7 +50,7 @@ func TestRepairOfActivities(t *testing.T) {
 	}{
 		{args: []string{"let-fail", "i"}},
 		{args: []string{"let-fail", "none"}, code: 3, stderr: `let "none" fail: `},
-		{args: []string{"let-fail", "@e@1"}, code: 2, stderr: "is the ID of an entity"},
+		{args: []string{"let-fail", "@e@1"}, code: 3, stderr: `let "@e@1" fail: `},
 		{args: []string{"retry", "i", "3"}},
 		{args: []string{"retry", "i", "#3"}},
 		{args: []string{"retry", "i", "4"}, code: 5, stderr: `retry activity 4 of "i": `},

@@ -29,6 +29,8 @@ type ActivityTask struct {
 	// Key is the idempotency key: the same for all attempts of the activity.
 	Key     string
 	Timeout time.Duration // of this attempt, from when it begins; 0: none
+	// IdleLimit is how long the function may run without a sign of life; see [FirstIdleLimit]. 0: for ever.
+	IdleLimit time.Duration `msgpack:",omitempty"`
 	history.Trace
 	Tags    map[string]string
 	Options *history.TaskOptions `msgpack:",omitempty"` // nil: none
@@ -70,6 +72,8 @@ type ActivityResult struct {
 	OnWorker bool `msgpack:",omitempty"`
 	// Lost is set if a worker got the attempt and will not answer, or a stopping node gives it back. See Leader.AttemptsLost.
 	Lost bool `msgpack:",omitempty"`
+	// Idle is set with Lost if the function has exceeded its [ActivityTask].IdleLimit, and then returned an error.
+	Idle bool `msgpack:",omitempty"`
 	// WorkerDied is set with Lost if the worker has disconnected while it ran the attempt.
 	WorkerDied bool `msgpack:",omitempty"`
 	// Unclaimed is set with Lost if a Go worker has left its node. It may have claimed the attempt at another one.

@@ -205,6 +205,9 @@ type EntityRequest struct {
 	Writer uint64
 	// Older is set for a host whose release is older than Writer.
 	Older bool
+	// ParksPanics ends the run before an operation that panics. If that is the first of all, the error is an
+	// [ErrPanicked]. Otherwise such an operation fails, as it always does on hosts that do not know the field.
+	ParksPanics bool
 }
 
 // UnknownWriter is [EntityRequest].Writer for a state whose record names none, because it was stored before release 0.5.

@@ -62,7 +62,8 @@ func (a *Activities) Abandoned() int { return int(a.abandoned.Load()) }
 // the timeout of the attempt, and [history.FailureCanceled] if ctx is done. In the last two
 // cases the attempt does not wait for the function, which should return because its context has
 // ended. Then returned is closed when it has; otherwise it is nil.
-// After [contract.AskToEnd], it does wait, and the attempt's time limits apply no more.
+// After [contract.AskToEnd], it does wait, and the attempt's time limits apply no more. It also waits
+// for a function that has exceeded the task's IdleLimit.
 func (a *Activities) Start(ctx context.Context, task contract.ActivityTask, beat func(history.Payload), ended func(_ contract.ActivityResult, returned <-chan struct{})) {
 	t := a.newAttempt(task)
 	a.batch.Go(func() {
@@ -93,10 +94,13 @@ type attempt struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	pulse      *pulse
+	local      bool
 
 	returned chan struct{} // closed when the function has returned, and the fields below are set
 	outcome  activityOutcome
 	late     bool // ctx had ended by then
+	// interruptions counts the calls of the function that were idle for too long.
+	interruptions int
 }
 
 func (a *Activities) newAttempt(task contract.ActivityTask) *attempt {
@@ -175,7 +179,11 @@ func (t *attempt) finish() contract.ActivityResult {
 			o.failure = endedEarly(t.ctx, t.task) // the end of its context is the reason
 		}
 	}
-	return t.end(o)
+	result := t.end(o)
+	if t.interruptions > 0 {
+		t.afterInterruption(&result)
+	}
+	return result
 }
 
 // abandon ends the attempt because its context has ended. The function may still run.
@@ -237,7 +245,7 @@ func (t *attempt) call() {
 	} else if fn, ok := t.activities.function(t.task.Name); ok {
 		input := t.input
 		t.input = nil
-		t.outcome.result, t.outcome.failure = fn(t.ctx, input)
+		t.outcome.result, t.outcome.failure = t.run(fn, input)
 	} else {
 		t.outcome.failure = &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this %s has no code for activity %q", t.activities.options.host(), t.task.Name)}
 	}

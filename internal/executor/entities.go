@@ -19,6 +19,7 @@ type Entities struct {
 	registry *reprise.Registry
 	options  Options
 	watch    *watch
+	panics   panicLog
 
 	mu     sync.Mutex       // guards the fields below
 	busy   map[entity]*turn // runs
@@ -38,7 +39,10 @@ func entityOf(key contract.ExecutionKey) entity { return entity{key.Hub, key.Ins
 // NewEntities returns an executor for the registry's entities.
 func NewEntities(registry *reprise.Registry, options Options) *Entities {
 	options.fill()
-	return &Entities{registry: registry, options: options, watch: newWatch(options), busy: make(map[entity]*turn)}
+	return &Entities{
+		registry: registry, options: options, watch: newWatch(options), busy: make(map[entity]*turn),
+		panics: panicLog{log: options.Logger, places: make(map[string]bool)},
+	}
 }
 
 // Names returns the sorted names of the entities.
@@ -65,7 +69,7 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 	defer e.end(t)
 	run := code.Begin(reprise.EntityInfo{
 		Hub: req.Key.Hub, Entity: req.Key.Instance, Execution: req.Key.Execution, Now: req.Now, NextID: req.NextID, Full: req.Full,
-		Fit: req.Fit, Older: req.Older,
+		Fit: req.Fit, Older: req.Older, ParksPanics: req.ParksPanics,
 	}, req.State)
 	for ctx.Err() == nil && len(run.Batch().Results) < len(calls) && !run.Full() {
 		operate(ctx, t.label, run, calls)
@@ -75,6 +79,9 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 	}
 	if unfit := run.Unfit(); unfit != nil && len(run.Batch().Results) == 0 {
 		return history.Batch{}, asCodecError(unfit)
+	}
+	if p := run.Panicked(); p != nil && len(run.Batch().Results) == 0 {
+		return history.Batch{}, e.reportPanic(&req, calls[0].name, p)
 	}
 	for i, r := range run.Batch().Results {
 		if r.Failure != nil && calls[i].signal {

@@ -28,7 +28,11 @@ type localCall struct {
 // startLocal calls the function of a local activity on a goroutine of its own, so that a panic or a timeout becomes
 // an outcome. If gated is set, the function gets its key only after [localCall.release].
 func (a *Activities) startLocal(ctx context.Context, task contract.ActivityTask, gated bool) *localCall {
+	if contract.MayHang(task.Name, task.Timeout, nil) && !a.options.Dev.Load() {
+		task.IdleLimit = contract.FirstIdleLimit
+	}
 	c := &localCall{attempt: a.newAttempt(task)}
+	c.attempt.local = true
 	ctx = context.WithoutCancel(ctx)
 	if gated {
 		c.asked, c.released = make(chan struct{}), make(chan struct{})

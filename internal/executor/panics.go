@@ -2,16 +2,19 @@ package executor
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// panicLog logs the panics of activities and orchestrators. A bug can make thousands of attempts panic at the same place, and
+// panicLog logs the panics of activities, orchestrators and entities. A bug can make thousands of attempts panic at the same place, and
 // each failure has the stack. So each place is logged once. It is safe for concurrent use.
 type panicLog struct {
 	log    *slog.Logger
@@ -62,4 +65,23 @@ func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) err
 			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
 	}
 	return contract.Because(contract.ErrPanicked, strings.ToValidUTF8(p.Error(), "?"))
+}
+
+// reportPanic logs a panic that parks an entity, and returns the error for the leader.
+func (e *Entities) reportPanic(req *contract.EntityRequest, operation string, p *reprise.OperationPanic) error {
+	text, site := fmt.Sprintf("operation %q panicked", operation), ""
+	if len(p.Sites) > 0 {
+		site = p.Sites[0]
+		text += " at " + site
+	}
+	if len(p.Sites) > 1 {
+		text += " (called from " + strings.Join(p.Sites[1:], ", ") + ")"
+	}
+	if e.panics.isNew(req.Name+" "+site, p.Failure) {
+		e.options.Logger.Error("an operation of an entity panicked; further panics at this line are not logged",
+			"taskhub", string(req.Key.Hub), "entity", string(req.Key.Instance), "operation", operation, "at", site,
+			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
+	}
+	text = strings.ToValidUTF8(text+": "+history.BriefReason(p.Failure.Message), "?")
+	return reason.OperationPanicked.With().Mark(contract.Because(contract.ErrPanicked, text))
 }

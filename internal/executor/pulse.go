@@ -30,6 +30,9 @@ type pulse struct {
 	spent  *int64            // see [reprise.Spent]; it stays as it is after the end
 	buffer *streambuf.Buffer // nil until the first write
 	ended  bool
+	// idle interrupts the function after idleLimit without a sign of life; nil: nothing does.
+	idle      timer
+	idleLimit time.Duration
 }
 
 // feel returns the context with which the function of an attempt sends heartbeats. The
@@ -48,6 +51,33 @@ func (a *Activities) feel(ctx context.Context, task *contract.ActivityTask, beat
 	return reprise.ContextWithPulse(ctx, felt), p
 }
 
+// watch replaces the timer that each sign of life starts again.
+func (p *pulse) watch(limit time.Duration, idle timer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.idle != nil {
+		p.idle.Stop()
+	}
+	p.idle, p.idleLimit = idle, limit
+}
+
+// noteSignOfLife needs mu.
+func (p *pulse) noteSignOfLife() {
+	if p.idle != nil {
+		p.idle.Reset(p.idleLimit)
+	}
+}
+
+// dropItems forgets what a local activity has written, before its function runs again.
+func (p *pulse) dropItems() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.buffer != nil && !p.ended {
+		p.buffer.End()
+		p.buffer = nil
+	}
+}
+
 // spend records the units that the attempt has used, unless it has ended.
 func (p *pulse) spend(units int64) {
 	p.mu.Lock()
@@ -60,6 +90,7 @@ func (p *pulse) spend(units int64) {
 // write implements [reprise.Pulse].Write.
 func (p *pulse) write(ctx context.Context, stream string, item history.Payload, keeps bool) error {
 	p.mu.Lock()
+	p.noteSignOfLife()
 	switch {
 	case p.buffer != nil || p.ended:
 	case p.buffers != nil:
@@ -102,6 +133,7 @@ func (p *pulse) beat(progress history.Payload) {
 	if p.silent != nil {
 		p.silent.Reset(p.limit)
 	}
+	p.noteSignOfLife()
 	p.forward(progress)
 }
 

@@ -69,6 +69,17 @@ const (
 	LastWorkerLeft Code = "last-worker-left"
 )
 
+// Why an activity without a time limit takes long.
+const (
+	Idle           Code = "idle"
+	IdleAtMostOnce Code = "idle-at-most-once"
+	Interrupted    Code = "interrupted"
+	NotCompleted   Code = "not-completed"
+)
+
+// OperationPanicked is [Panicked] for an entity.
+const OperationPanicked Code = "operation-panicked"
+
 type row struct {
 	code   Code
 	within Code // which it refines
@@ -117,6 +128,10 @@ var table = []row{
 	{code: Panicked, label: "panicked", person: true, advice: []Advice{
 		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the stack, unless errors are encrypted"},
 		{"Or let the run fail. If it uses a saga, that undoes its completed steps. Its status then has the message and the stack, also encrypted ones", "let-fail"},
+	}},
+	{code: OperationPanicked, within: Panicked, person: true, advice: []Advice{
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. The entity continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the whole stack, unless errors are encrypted"},
+		{"Or let only this operation fail, so that the others can run. The state stays as it is", "let-fail"},
 	}},
 	{code: CodecFails, decodes: true, label: "codec", person: true,
 		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
@@ -179,6 +194,17 @@ var table = []row{
 	{code: ActivityUnbound, title: "no node runs %s", person: true},
 	{code: NoLabels, within: ActivityUnbound, texts: []string{"*that binds it has the labels %s"}, person: true},
 	{code: ActivityDrained, within: ActivityUnbound, texts: []string{"*it can run only on drained nodes: %s"}, person: true},
+
+	{code: Idle, title: "%s shows no sign of life", person: true, advice: []Advice{
+		{Text: "The next attempt waits until the function returns, so let it pass its context to all that it calls. To end this attempt, restart its {host}. If the work is only slow, wait: its result counts"},
+	}},
+	{code: IdleAtMostOnce, within: Idle, title: "%s takes long, and runs at most once", advice: []Advice{
+		{Text: "Wait, or ask the service what has happened: an activity that runs at most once is not interrupted. Give it a Timeout to limit such waits"},
+	}},
+	{code: Interrupted, within: Idle, title: "%s keeps hanging", advice: []Advice{
+		{Text: "Repair what it waits for. If the work is only slow, wait: each repeat has twice as long. Heartbeats or a Timeout avoid the repeats"},
+	}},
+	{code: NotCompleted, title: "%s waits long for its completion from outside"},
 
 	{code: WorkerLostNode, workers: true,
 		advice: []Advice{{"Wait: the worker can send its result through another node. If it does not, the attempt is lost, and a connected worker gets the activity unless it runs at most once", "workers"}}},

@@ -24,7 +24,8 @@ type OperationsRequest struct {
 	Full       []history.InstanceID `msgpack:"Crowded,omitempty"`
 	Fit        history.Fit          `msgpack:",omitempty"`
 	// OlderFit replaces Fit for a host that must not drop fields. Fit is FitBest then.
-	OlderFit history.Fit `msgpack:",omitempty"`
+	OlderFit    history.Fit `msgpack:",omitempty"`
+	ParksPanics bool        `msgpack:",omitempty"`
 	// MayFollow and Reasons are always set. Only hosts of release 0.6 read them.
 	MayFollow bool `msgpack:",omitempty"`
 	Reasons   bool `msgpack:",omitempty"`
@@ -51,7 +52,7 @@ type OperationsAnswer struct {
 func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (history.Batch, error) {
 	r := &OperationsRequest{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
-		Fit: req.Fit, MayFollow: true, Reasons: true,
+		Fit: req.Fit, ParksPanics: req.ParksPanics, MayFollow: true, Reasons: true,
 	}
 	if req.Older {
 		r.Fit, r.OlderFit = history.FitBest, req.Fit
@@ -82,7 +83,7 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	}
 	batch, err := h.entities.Operations(ctx, contract.EntityRequest{
 		Key: r.Key, Name: r.Name, State: r.State, Operations: asked, Now: r.Now.UTC(), NextID: r.NextID, Full: r.Full,
-		Fit: cmp.Or(r.OlderFit, r.Fit), Older: r.OlderFit != 0,
+		Fit: cmp.Or(r.OlderFit, r.Fit), Older: r.OlderFit != 0, ParksPanics: r.ParksPanics,
 	})
 	switch unfit, ok := errors.AsType[*history.UnfitError](err); {
 	case ok:

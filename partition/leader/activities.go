@@ -159,7 +159,7 @@ func (ac *activities) setState(a *attempt, to attemptState) {
 		if a.id.Fence.Epoch < ac.epoch {
 			a.began = time.Time{}
 		}
-		ac.readers.attempts.set(a.id, a.began)
+		ac.readers.attempts.set(a.id, runningAttempt{began: a.began, lastSign: ac.now, interruptions: a.row.Interruptions})
 	}
 	a.state = to
 }
@@ -262,6 +262,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Tags:    scheduled.Tags,
 		Options: scheduled.Options,
 
+		IdleLimit:    ac.idleLimit(a.row, scheduled),
 		Orchestrator: a.instance.record.Name,
 		Home:         a.row.Home(),
 

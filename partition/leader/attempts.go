@@ -16,14 +16,28 @@ type runningAttempts struct {
 type runningAttempt struct {
 	fence history.Fence
 	began time.Time // zero: an earlier leader dispatched it
+	// lastSign is when this leader last heard of it: at its start, a heartbeat or a write to a stream.
+	lastSign      time.Time
+	interruptions int // see [partition.Activity]
 }
 
-func (r *runningAttempts) set(id AttemptID, began time.Time) {
-	run := runningAttempt{fence: id.Fence, began: began}
-	id.Fence = history.Fence{}
+func (r *runningAttempts) set(id AttemptID, run runningAttempt) {
+	run.fence, id.Fence = id.Fence, history.Fence{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.by[id] = run
+}
+
+// noteSign notes a sign of life, if it is that of a running attempt.
+func (r *runningAttempts) noteSign(id AttemptID, now time.Time) {
+	fence := id.Fence
+	id.Fence = history.Fence{}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if run, ok := r.by[id]; ok && run.fence == fence {
+		run.lastSign = now
+		r.by[id] = run
+	}
 }
 
 func (r *runningAttempts) remove(id AttemptID) {

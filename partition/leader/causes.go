@@ -67,6 +67,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		}
 	})
 	cs.describeGraces()
+	rd.addIdle(&cs, rec)
 	if cs.err == nil {
 		cs.err = partition.DescribeLimits(s, addr, rec, cs.all)
 	}

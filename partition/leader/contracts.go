@@ -105,8 +105,8 @@ type Workers interface {
 // asks for two runs of one entity at the same time.
 type EntityExecutor interface {
 	// Operations runs the operations one after the other and returns their results. An
-	// operation that fails or panics has a result, too: it changes no state and sends
-	// nothing. [ErrUnbound] parks the entity. After any other error, the leader asks again
+	// operation that fails has a result, too: it changes no state and sends
+	// nothing. [ErrUnbound] and [ErrPanicked] park the entity. After any other error, the leader asks again
 	// later.
 	Operations(ctx context.Context, req EntityRequest) (history.Batch, error)
 }

@@ -41,7 +41,7 @@
 //   - Running a turn: episodes.go, replays.go, turns.go, early.go, turnsize.go, untried.go, revivals.go
 //   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go
 //   - Activities: activities.go, scheduled.go, results.go, tokens.go, heartbeats.go, activitylimits.go,
-//     attemptrecords.go, releasenames.go, abandoned.go, graces.go, taskcancel.go
+//     attemptrecords.go, releasenames.go, abandoned.go, graces.go, taskcancel.go, idle.go
 //   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
 //     waitinginputs.go, heldactivities.go
 //   - Activities across crashes: activityrecovery.go, latesurvey.go, notbegun.go, atmostonce.go,

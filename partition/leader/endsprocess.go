@@ -68,15 +68,15 @@ func (pk *parking) scanHeld() {
 	pk.scans = append(pk.scans, parkedScan{from: from, to: to, held: true})
 }
 
-// resolveOperation gives the next operation of an entity an outcome without running it, if the entity is held or no
-// code runs that operation. The state stays. Only a held one has begun, so only that may have acted outside.
+// resolveOperation gives the next operation of an entity an outcome without running it, if the entity is held, the
+// operation panics, or no code runs it. The state stays. Only a held one may have acted outside.
 func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
 	}
 	hasBegun := in.record.Parked.MayEndProcess()
-	if p := in.record.Parked; !hasBegun && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound {
+	if p := in.record.Parked; !hasBegun && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound && p.Cause != partition.Panicked {
 		l.answers.conclude(q, StartAnswer{}, notHeld)
 		return nil
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
+// entityPanicLevel is the format level from which an operation that panics parks its entity.
+const entityPanicLevel = 8
+
 // startRun starts a run of the entity's next operations.
 func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 	if lines := es.episodes.workerLines; lines.mustWait(line, in) {
@@ -19,7 +22,11 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 		es.instances.checkIdle(in)
 		return es.episodes.parkBehind(in)
 	}
-	j := &job{line: line, messages: in.entity.takeOperations(in.record, in.limitMessages(min(maxRunOperations, in.entity.waiting)))}
+	most := in.limitMessages(min(maxRunOperations, in.entity.waiting))
+	if in.record.LetFail { // that is meant for one operation
+		most = 1
+	}
+	j := &job{line: line, messages: in.entity.takeOperations(in.record, most)}
 	if admitted, err := es.episodes.memoryLines.admit(in, j, in.record.Bytes); err != nil {
 		return err
 	} else if !admitted {
@@ -37,6 +44,7 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
 		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), Parked: in.record.IsParked(),
 		Fit: es.waits.fit(in.record.Name), Created: in.record.Created, Modified: in.record.Entity.Modified, Writer: writerOf(in.record),
+		ParksPanics: !in.record.LetFail && es.cfg.formatLevel() >= entityPanicLevel,
 	}
 	for _, m := range j.messages {
 		j.entity.Operations = append(j.entity.Operations, m.Event)

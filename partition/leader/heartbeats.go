@@ -33,6 +33,7 @@ func (h *heartbeats) handle(l *loop) error {
 		if id.Fence.Epoch > l.epoch || id.Fence.Epoch < l.epoch && l.activities.surveys(id.Hub) && l.activities.runningAttempt(id) == nil {
 			continue // it belongs to a newer leader, or the survey may find it; it beats again
 		}
+		l.readers.attempts.noteSign(id, l.now)
 		a := l.activities.runningAttempt(id)
 		switch {
 		case a == nil:

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// LetFailRequest lets an instance fail that is parked instead: for [ErrPanicked] or [ErrMismatch].
+// LetFailRequest lets an instance fail that is parked instead: for [ErrPanicked] or [ErrMismatch]. Of an entity,
+// only the operation fails that has panicked.
 type LetFailRequest struct {
 	Instance InstanceRef
 	Run      Run
@@ -18,7 +19,13 @@ type LetFailRequest struct {
 // LetFail runs the code of a parked instance again, and does not park it for its failure. It returns when the request
 // is committed. Errors: [ErrNotFound], [ErrStale] if it is not parked for a failure, and those of all requests.
 func (l *Leader) LetFail(ctx context.Context, req LetFailRequest) error {
-	err := l.steer(ctx, "", &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	if err := validateAny(req.Instance, req.Identity); err != nil {
+		return err
+	}
+	_, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	if errors.Is(err, ErrStale) && req.Instance.ID.IsEntity() {
+		return contract.Because(ErrStale, "it is not parked for a panic")
+	}
 	if errors.Is(err, ErrStale) {
 		return contract.Because(ErrStale, "it is not parked for a panic or for the nondeterminism error of an SDK; to end it, cancel or terminate it")
 	}
@@ -34,7 +41,11 @@ func (*LetFailRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.conclude(q, StartAnswer{}, ErrStale)
 		return nil
 	}
-	if in.job != nil && in.job.queries == nil { // a trial, which would park it again
+	switch j := in.job; { // a trial would park it again
+	case j != nil && in.entity != nil:
+		in.job = nil
+		in.entity.putBack(in.record, j.messages)
+	case j != nil && j.queries == nil:
 		l.episodes.dropJob(in)
 		l.cfg.Executor.Forget(l.instances.key(in))
 	}

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,8 +66,14 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 		if err = l.loop.trends.recall(rd.ctx, s, rd.cfg.Partition, req.Hub, rd.cfg.Clock(), open); err != nil {
 			return err
 		}
-		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom, Held: held, Silent: rd.silentIn(req.Hub)})
-		return err
+		var unread error
+		idle := func(addr partition.Address, rec *partition.Record, taskID int32) partition.IdleAttempt {
+			attempt, err := rd.idleAttempt(s, addr, rec, taskID)
+			unread = cmp.Or(unread, err)
+			return attempt
+		}
+		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom, Held: held, Idle: idle, Silent: rd.silentIn(req.Hub)})
+		return cmp.Or(err, unread)
 	})
 	if err == nil {
 		rd.addHeld(req.Hub, &found)

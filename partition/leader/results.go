@@ -41,6 +41,9 @@ func (r *result) handle(l *loop) error {
 		return err
 	}
 	l.activities.tellLimiter(a, r.Spent, r.Failure)
+	if r.Idle && !a.row.Canceled {
+		return l.activities.repeatIdle(a, r)
+	}
 	if r.Lost || a.row.Canceled && gaveUp(r.Failure) {
 		why := "its worker was lost, or gave it back"
 		if !r.OnWorker {

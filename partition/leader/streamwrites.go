@@ -102,6 +102,7 @@ func (sw *streamWrites) step() error {
 			sw.filled, sw.used = e, 0
 		}
 		if len(b.verdicts) < len(b.all) {
+			sw.activities.readers.attempts.noteSign(b.all[len(b.verdicts)].Attempt, sw.now)
 			before := e.size()
 			verdict, err := sw.write(b, b.all[len(b.verdicts)])
 			if err != nil {

@@ -180,6 +180,13 @@ func TestBrokenValuesEndNoNode(t *testing.T) {
 		w.ready()
 		req := startOf("broken", "broken", nil)
 		req.Trace = history.Trace{Parent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}
+		ctx, end := context.WithCancel(w.within(time.Minute))
+		go func() { // a panic parks the entity
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				_ = a.LetFail(ctx, leader.LetFailRequest{Instance: entityRef(thing.Key("1").ID())}) // it is refused at other times
+			}
+		}()
+		defer end()
 		if in := w.run(a, a, req); string(in.Output) != "9" {
 			t.Errorf("%s of 9 steps failed like a panic; failure %+v", in.Output, in.Failure)
 		}

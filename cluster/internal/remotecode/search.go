@@ -179,11 +179,11 @@ func weightOf(err error) int {
 	case errors.Is(err, errSilent):
 		return passing
 	case errors.Is(err, leader.ErrCodec) && reason.Of(err).Code != reason.UnknownField: // leaders try it again
-		return 7
+		return 8
 	case errors.Is(err, leader.ErrCodec): // that host may be able to run it soon
+		return 7
+	case errors.Is(err, leader.ErrPanicked): // more than any [history.UnfitKind]: that code is meant for the step
 		return 6
-	case errors.Is(err, leader.ErrPanicked):
-		return 5
 	case errors.Is(err, leader.ErrNoHandler):
 		return 4
 	case errors.Is(err, leader.ErrNoMemory):

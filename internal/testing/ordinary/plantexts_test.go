@@ -99,7 +99,9 @@ func TestAnOperationThatPanicsHasFailed(t *testing.T) {
 	simulated(t, func(t *testing.T, r *registry) {
 		stock := reprise.NewEntity[int]("stock")
 		take := reprise.NewOperation[none, none](stock, "take")
-		reprise.Bind(r, take, func(*reprise.EntityContext, *int, none) (none, error) { panic("bug") })
+		reprise.Bind(r, take, func(*reprise.EntityContext, *int, none) (none, error) {
+			return none{}, &reprise.PanicError{Value: "bug"} // as after let-fail
+		})
 		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return take.Call(o, stock.Key("x"), none{}) })
 		c := start(t, r)
 		run(t, c, order, "a", none{})

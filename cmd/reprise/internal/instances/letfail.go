@@ -14,10 +14,13 @@ import (
 func LetFailCommand(p *cli.Program) *cobra.Command {
 	return reasonedCommand(p, &cobra.Command{
 		Use:   "let-fail ID | let-fail FILTERS",
-		Short: "Let an orchestration fail that is parked for a panic",
+		Args:  oneIDOfAnyKind,
+		Short: "Let an orchestration or an operation fail that is parked for a panic",
 		Long: `Let an orchestration fail that is parked for a panic, or because its code in one of
 Microsoft's SDKs no longer matches its history. Its code runs again and is not parked, so its
 sagas undo their steps. If an update handler has panicked, only that update fails.
+
+With the ID of an entity, only the operation fails that has panicked. The others then run.
 
 To let it continue instead, deploy the repaired or the previous program.`,
 	}, "why; with filters, the job shows it", func(c *client.Client, ctx context.Context, id history.InstanceID, _ string) error {

@@ -78,7 +78,10 @@ func reasonedCommand(p *cli.Program, cmd *cobra.Command, reasonHelp string, one 
 	var t cli.Target
 	var m many
 	var reason string
-	cmd.Args = m.orID(cli.OneID, cli.NoArguments)
+	if cmd.Args == nil {
+		cmd.Args = cli.OneID
+	}
+	cmd.Args = m.orID(cmd.Args, cli.NoArguments)
 	t.Flags(cmd)
 	m.flags(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", reasonHelp)
@@ -227,4 +230,15 @@ func awaitJob(ctx context.Context, p *cli.Program, c *client.Client, id string) 
 			return job, context.Cause(ctx)
 		}
 	}
+}
+
+// oneIDOfAnyKind checks that the only argument is the ID of an orchestration or an entity.
+func oneIDOfAnyKind(_ *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return fmt.Errorf("want one ID, got %d arguments", len(args))
+	}
+	if id := history.InstanceID(args[0]); id.IsEntity() {
+		return history.ValidateEntityID(id)
+	}
+	return history.ValidateOrchestrationID(history.InstanceID(args[0]))
 }

@@ -33,15 +33,7 @@ the state is deleted, and the operations that wait run afterwards.
 
 The files of the nodes still have the deleted data for a while. "reprise cluster compact"
 removes it at once.`,
-		Args: m.orID(func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return fmt.Errorf("want one ID, got %d arguments", len(args))
-			}
-			if id := history.InstanceID(args[0]); id.IsEntity() {
-				return history.ValidateEntityID(id)
-			}
-			return history.ValidateOrchestrationID(history.InstanceID(args[0]))
-		}, cli.NoArguments),
+		Args: m.orID(oneIDOfAnyKind, cli.NoArguments),
 	}
 	t.Flags(cmd)
 	m.flags(cmd)
