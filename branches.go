@@ -42,8 +42,8 @@ type branch struct {
 	// refusedStep is the error of the last step that a failed saga has refused.
 	refusedStep error
 
-	// The rest is for its loose ends. acted is true once it has begun a step.
-	acted bool
+	// The rest is for its loose ends. lastStep is the name of the last step that it has begun; empty: none.
+	lastStep string
 	// lastError is nil before its code has got the error of a future.
 	lastError *seenError
 	// heardOf is the newest cancellation that its code has got, and heardIn the first step that has returned it.

@@ -104,6 +104,8 @@ type CanceledError struct {
 	scopeBorn moment
 	// refusal is set in the error of a call that never began. It is the cancellation that has refused the call.
 	refusal *CanceledError
+	// refused is that call, if it may be a cleanup. It learns that the code has asked what the error is.
+	refused *refusedCleanup
 }
 
 // recordedReason returns the reason for histories and logs.
@@ -127,6 +129,9 @@ func (*CanceledError) ErrorCode() string { return ErrCanceled.code }
 
 // Is reports whether target is [ErrCanceled]. The error of a call that the cancellation has refused also is [ErrNotBegun].
 func (e *CanceledError) Is(target error) bool {
+	if e != nil && e.refused != nil {
+		e.refused.examined.Store(true)
+	}
 	return ErrCanceled.Is(target) || e != nil && e.refusal != nil && (target == error(ErrNotBegun) || target == error(e.refusal))
 }
 

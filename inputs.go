@@ -31,10 +31,10 @@ func describeInput(r *Registry, in reflect.Type) string {
 	return fields.Describe(in, !isCustom(r.codec))
 }
 
-// compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
+// compareInput lets a rewind or a replay recognize the decision that the sender is about to make by the value of its input.
 func compareInput(from Sender, decision history.Body, in reflect.Type) {
 	decodeForKey(from, decision, in)
-	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
+	if o, ok := from.(*Orchestration); ok && o.h.NeedsComparer(decision) {
 		o.h.CompareInput(decision, comparerOf(o, in))
 	}
 }

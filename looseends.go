@@ -2,6 +2,7 @@ package reprise
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -97,6 +98,9 @@ func (f *future) handOver(err error) error {
 	}
 	if f.refusal != nil {
 		f.refusal.err = err
+		if canceled, ok := err.(*CanceledError); ok && canceled.refusal != nil { // it is a copy for this call
+			canceled.refused = f.refusal
+		}
 	}
 	f.o.branch().lastError = &seenError{err, nextMoment()}
 	return err
@@ -106,6 +110,8 @@ func (f *future) handOver(err error) error {
 type refusedCleanup struct {
 	*looseEnd
 	err error // that the code has got for it, if that differs from the cancellation itself
+	// examined is set once the code has called errors.Is with that. An error may get to any goroutine.
+	examined atomic.Bool
 }
 
 // noteRefusal is called when a cancellation refuses a step. It returns nil if that is no cleanup. f is nil for a message.
@@ -113,12 +119,18 @@ type refusedCleanup struct {
 // A stack does not show whether a function was deferred. But code that has got a cancellation returns it, so the next
 // step that it tries is a cleanup. The exceptions are the next round of a loop, a step whose error the block returns,
 // and the first step of a coroutine, which has nothing to clean up.
+//
+// If the last call has succeeded despite the cancellation, a deferred cleanup is the first to get it. That differs from
+// an ordinary step only in what follows: the code does not ask what the error is, begins nothing else, and succeeds.
 func (o *Orchestration) noteRefusal(what string, by *CanceledError, f *future) *refusedCleanup {
 	b := o.branch()
+	first, before := b.heardOf == nil || b.heardOf.scopeBorn != by.scopeBorn, b.lastStep
 	switch {
-	case b.heardOf == nil || b.heardOf.scopeBorn != by.scopeBorn, o.h.ReadOnly():
+	case o.hasOldRules(), o.h.ReadOnly(), b.stepOf != nil, o.scope.inBackground():
 		return nil
-	case b.heardIn == what, b.stepOf != nil, b != &o.main && !b.acted, o.scope.inBackground():
+	case first && (before == "" || before == what || o.scope.branch != nil || b.refused[what] != nil):
+		return nil
+	case !first && (b.heardIn == what || b != &o.main && before == ""):
 		return nil
 	case b.refused[what] != nil:
 		b.refused[what].tie()
@@ -127,7 +139,11 @@ func (o *Orchestration) noteRefusal(what string, by *CanceledError, f *future) *
 	}
 	refused := &refusedCleanup{}
 	refused.looseEnd = o.scope.addLooseEnd(func(end ending) {
-		if delete(b.refused, what); !b.named && !end.passesOn(refused.err) && (f == nil || !f.noEffect) {
+		switch delete(b.refused, what); {
+		case b.named, f != nil && f.noEffect:
+		case first && end.err == nil && b.lastStep == before && !refused.examined.Load():
+			o.nameLooseEnd(what, history.NoID, history.Unfinished)
+		case !first && !end.passesOn(refused.err):
 			o.nameLooseEnd("the cleanup by "+what, history.NoID, history.Unfinished)
 		}
 	})
@@ -147,7 +163,7 @@ func (b *branch) hearsOf(err *CanceledError, in string) {
 
 // acts notes that the branch begins a step. It may be a refused one again, now behind a shield.
 func (b *branch) acts(what string) {
-	if b.acted = true; b.refused[what] != nil {
+	if b.lastStep = what; b.refused[what] != nil {
 		b.refused[what].tie()
 	}
 }

@@ -310,7 +310,9 @@ func (o *Orchestration) NewID() string {
 	o.h.CommitBeforeLocal()
 	seed := o.h.IDSeed()
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(seed[:], o.ids))
-	return uuid(sum[:16], 8) // version 8: custom format
+	id := uuid(sum[:16], 8) // version 8: custom format
+	o.h.NoteNewID(id)
+	return id
 }
 
 // Rand returns a source of random numbers, which are the same on replay. Do not use it for

@@ -44,7 +44,7 @@ type code struct {
 }
 
 func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code {
-	options := executor.Options{Node: cfg.Name, Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions, Memory: budget, Dev: new(atomic.Bool)}
+	options := executor.Options{Node: cfg.Name, Release: programOf(cfg), Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions, Memory: budget, Dev: new(atomic.Bool)}
 	options.Dev.Store(cfg.Dev)
 	c := &code{
 		Orchestrators: executor.NewOrchestrators(registry, options),

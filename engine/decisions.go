@@ -3,7 +3,7 @@ package engine
 import "github.com/reprise-run/reprise/history"
 
 // OnDecision calls fn with every later decision of the code, before it is recorded. fn may
-// change fields that replay does not compare (see sameDecision). It must make the same
+// change fields that sameDecision does not compare. It must make the same
 // changes on every replay, and must not decide anything itself.
 func (h *Handle) OnDecision(fn func(history.Body)) {
 	h.x.onDecision = append(h.x.onDecision, fn)

@@ -14,7 +14,7 @@
 // recorded order of events decides races.
 //
 // Code must decide on replay what was recorded: the same kinds and names in the same
-// order, no decision more and none less. If it does not, the result is a
+// order, no decision more and none less, and no step with the input of another. If it does not, the result is a
 // *[history.NondeterminismError], and the execution stops for good.
 //
 // [Execution.Close] unloads an execution. If the user's code has not returned,

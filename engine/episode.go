@@ -14,6 +14,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 	x.childIDs.noteRewinds(arrived)
 	x.noteRewoundTimes(arrived)
 	x.noteSeeds(arrived)
+	x.keepLists(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
 	defer x.countRecordedStarts(x.position)
@@ -155,6 +156,7 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 		x.replay.cursor++
 	} else {
 		x.annotate(&e)
+		x.nameBuild(&e)
 		x.decided = append(x.decided, e)
 		x.growth.add(len(history.PayloadOf(body)) + len(e.Extra))
 	}

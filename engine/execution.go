@@ -85,6 +85,9 @@ type Execution struct {
 	// recall gives a step its recorded input.
 	recall recall
 	held   heldInputs
+	// build and displaced are for comparing inputs on replay.
+	build     build
+	displaced displaced
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.

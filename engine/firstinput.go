@@ -26,6 +26,7 @@ type FirstInput struct {
 	keys   *envelope.Keys
 	steady bool // the codec encodes equal values alike, so a digest or a size can show a change
 	inSaga bool
+	begun  bool // its first attempt was decided
 	noted  bool // by a pause before a local activity
 }
 

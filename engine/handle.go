@@ -306,7 +306,9 @@ func (h *Handle) decide(body history.Body) int32 {
 	if h.MayRepeat() {
 		kept = h.noteRepeat(body)
 	}
+	needsWhole := h.checkInput(body)
 	h.recallInput(body, kept)
+	h.x.recall.large = h.x.recall.large || needsWhole
 	kept.restoreTime(inputField(body))
 	id, ok := h.x.decide(body)
 	if !ok {

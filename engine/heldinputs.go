@@ -31,8 +31,8 @@ type newestInput struct {
 	whole []byte
 }
 
-// HeldBytes returns the memory that sagas have taken for recorded inputs which the code no longer computes.
-func (x *Execution) HeldBytes() int64 { return x.held.bytes }
+// HeldBytes returns the memory that is taken for recorded inputs which the code no longer computes.
+func (x *Execution) HeldBytes() int64 { return x.held.bytes + x.displaced.bytes }
 
 // hold copies an input, which may be a part of a page of the history. A nil s shares and counts nothing.
 func (s *heldInputs) hold(name string, input history.Payload) *heldInput {

@@ -83,7 +83,7 @@ func (x *Execution) SetKept(all []history.KeptDecision) {
 	}
 }
 
-// MayRepeat reports whether the next decision may be one from before a rewind. Then it needs [Handle.CompareInput].
+// MayRepeat reports whether the next decision may be one from before a rewind.
 func (h *Handle) MayRepeat() bool {
 	if h.x.replay.active {
 		return h.x.replaysFullTurn()

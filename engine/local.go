@@ -43,6 +43,7 @@ type LocalTask struct {
 	ListIfRunning bool
 
 	call         localCall
+	checked      bool // its input was compared with the history
 	commitsFirst bool // each attempt waits for a commit
 }
 
@@ -110,7 +111,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 
 // localEnds reports whether the attempt gets its outcome in this episode.
 func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
-	if h.x.replay.active {
+	if h.checkLocalInput(task); h.x.replay.active {
 		return !h.x.nextBeginsLocal(task.Name)
 	}
 	h.checkNewStep(task.First)

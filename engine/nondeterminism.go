@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// sameDecision reports whether the code decided what was recorded. It does not compare
-// inputs, because a new version of the code may encode them differently.
+// sameDecision reports whether the code decided what was recorded. Inputs may differ;
+// stepinputs.go says when.
 func sameDecision(recorded, decided history.Event) bool {
 	if recorded.ID != decided.ID {
 		return false

@@ -49,7 +49,8 @@ type Note struct {
 	// ClockRead is the position in the history, from 1, of the episode that has last read the clock. It is set on the
 	// first step, message or end after that. Only release 0.6 reads it.
 	ClockRead int64
-	// Recalled is set on a decision whose input a replay needs, for a retry or an undo. Go code sets it only for a large one.
+	// Recalled is set on a decision whose input a replay needs, for a retry or an undo, or because a sum cannot stand for
+	// it. Go code sets it only for a large one.
 	Recalled bool
 	// Begins is set on the pause before a local activity. It has only the input.
 	Begins *LocalNote
@@ -222,9 +223,10 @@ var noteTag = binary.AppendUvarint(nil, 50100<<3|2)
 // HasNote reports whether the event has a note.
 func (e Event) HasNote() bool { return bytes.HasPrefix(e.Extra, noteTag) }
 
-// ExtraBehindNote returns Extra without the note. It returns nil if the note is cut off.
+// ExtraBehindNote returns Extra without the note and the [Build]. It returns nil if the note is cut off.
 func (e Event) ExtraBehindNote() []byte {
 	_, rest, _ := e.cutNote()
+	_, rest = cutBuild(rest)
 	return rest
 }
 

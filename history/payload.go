@@ -54,8 +54,8 @@ func (e Event) WithoutPayload() Event {
 	return e
 }
 
-// IsSent reports whether the code has made the payload of the event, if there is one. A replay makes it again and
-// does not compare it, so it needs only the size, unless its [Note] says Recalled.
+// IsSent reports whether the code has made the payload of the event, if there is one. A replay makes it again,
+// so it needs only the size and a sum, unless its [Note] says Recalled.
 func (e Event) IsSent() bool { return e.ID != NoID && e.Body.Kind() != KindLocalTaskRun }
 
 func payloadField(body Body) *Payload {

@@ -140,6 +140,8 @@ type HistoryReader struct {
 	// Omit selects events whose payloads are not needed. If these are large, they are not read; see
 	// [history.Event].Omitted. It may be nil.
 	Omit func(history.Event) bool
+	// Sums gives these events their [history.Event.OmittedSum].
+	Sums bool
 
 	unapplied map[payloadID][]byte
 	cache     PayloadCache
@@ -185,6 +187,8 @@ func (h *HistoryReader) fill(r Reader, row episodeRow) (size int, err error) {
 	for _, ref := range row.refs {
 		if h.Omit == nil || !h.Omit(row.events[ref.event]) {
 			wanted, size = append(wanted, ref), size+ref.size
+		} else if h.Sums {
+			row.events[ref.event] = row.events[ref.event].WithOmittedSum(ref.sum)
 		}
 	}
 	if size == 0 {

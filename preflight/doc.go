@@ -14,7 +14,7 @@
 // that version. When nodes and workers make the check, a schedule counts only if a running program or a stored run has
 // its version, or if one of its last ten runs has completed since it was changed or paused.
 //
-// It cannot see a change that fits the history: other arguments, a wait for another event, or the code of activities
+// It cannot see a change that fits the history: other values in an input, a wait for another event, or the code of activities
 // and operations.
 //
 // docs/develop/versioning.md shows a report, and how nodes make the same check during a rollout.

@@ -80,7 +80,7 @@ var changes = []struct {
 	{"removed", with(0, call(reserve)), 6},
 	{"reordered", with(0, call(charge), call(reserve)), 6},
 	{"renamed", with(1, call(reprise.NewActivity[int, int]("wrap"))), 4},
-	{"arguments", with(1, func(o *reprise.Orchestration, price int) error { return call(pack)(o, price+1) }), 0}, // replay does not compare inputs
+	{"arguments", with(1, func(o *reprise.Orchestration, price int) error { return call(pack)(o, price+1) }), 0}, // a release may pass other values
 	{"type", with(1, call(reprise.NewActivity[int, []string]("pack"))), 4},
 	{"timer", with(1, func(o *reprise.Orchestration, _ int) error { return o.Sleep(time.Second) }), 4},
 	{"branch", with(1, call(pack), func(o *reprise.Orchestration, price int) error {

@@ -26,6 +26,8 @@ import (
 type Options struct {
 	// Node is the name of this node or Go worker.
 	Node string
+	// Release is the name of the release of the code. If it is empty, episodes record no [history.Build].
+	Release string
 	// InWorker says that the code runs in a Go worker. It changes only the texts of errors.
 	InWorker bool
 	// TurnLimit is how long user code may run without yielding before it is logged as
@@ -104,6 +106,7 @@ func (o *Options) fill() {
 type Orchestrators struct {
 	registry   *reprise.Registry
 	options    Options
+	build      history.Build
 	activities *Activities // for local activities
 	watch      *watch
 	heap       *memory.Heap
@@ -141,6 +144,7 @@ func NewOrchestrators(registry *reprise.Registry, options Options) *Orchestrator
 	return &Orchestrators{
 		registry:   registry,
 		options:    options,
+		build:      nextBuild(options.Release),
 		activities: NewActivities(registry, options),
 		watch:      newWatch(options),
 		heap:       options.Memory.Heap,
@@ -266,6 +270,7 @@ func (e *Orchestrators) load(t *turn, program engine.Program) *keptExecution {
 		return program(h)
 	}
 	code := engine.New(grown, engine.Identity{Hub: t.key.Hub, Instance: t.key.Instance, Execution: t.key.Execution})
+	code.SetBuild(e.build)
 	code.OnForeignUse(func(text, stack string) {
 		e.options.Logger.Error("an orchestration was used on the wrong goroutine: "+strings.TrimPrefix(text, "reprise: "),
 			"taskhub", t.key.Hub, "instance", t.key.Instance, "name", t.name, "stack", stack)

@@ -44,7 +44,7 @@ type Worker struct {
 func New(cfg Config) *Worker {
 	cfg.fill()
 	dev := new(atomic.Bool)
-	r, options := cfg.Registry, executor.Options{Node: cfg.Name, InWorker: true, Dev: dev, Logger: cfg.Log, Memory: cfg.Memory}
+	r, options := cfg.Registry, executor.Options{Node: cfg.Name, Release: cfg.Program, InWorker: true, Dev: dev, Logger: cfg.Log, Memory: cfg.Memory}
 	attemptBytes := cfg.Memory.Attempts.Size()
 	inputs := newInputs(attemptBytes / inputsPart)
 	w := &Worker{

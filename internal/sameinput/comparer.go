@@ -51,11 +51,7 @@ func (c Comparer) Equal(a, b history.Payload) (bool, error) {
 }
 
 func (c Comparer) decode(p history.Payload, into any) (err error) {
-	defer func() {
-		if v := recover(); v != nil { // the codec may not expect the payload or the type
-			err = errors.New("panic: " + guard.Text(v))
-		}
-	}()
+	defer asError(&err)
 	keys, plain := envelope.Split(c.Codec)
 	if plain != c.JSON {
 		return c.Codec.Decode(p, into)
@@ -83,4 +79,42 @@ func (c Comparer) Plain(p history.Payload) history.Payload {
 		}
 	}
 	return p
+}
+
+// IsPlain reports whether [Comparer.Plain] gives JSON, or bytes that no codec has made.
+func (c Comparer) IsPlain() bool {
+	if c.Uncoded {
+		return c.In.Kind() != reflect.Struct // an outcome has encrypted parts
+	}
+	_, plain := envelope.Split(c.Codec)
+	return plain == c.JSON
+}
+
+// AsJSON returns the value of an input as JSON, whichever codec has encoded it.
+func (c Comparer) AsJSON(p history.Payload) (text []byte, err error) {
+	if c.Uncoded {
+		return nil, errors.ErrUnsupported
+	}
+	v := reflect.New(c.In).Interface()
+	if err := c.decode(p, v); err != nil {
+		return nil, err
+	}
+	defer asError(&err)
+	return json.Marshal(v)
+}
+
+// EncodesAlike reports whether the value of a plain input gets the same bytes again. A field that encrypts itself does not.
+func (c Comparer) EncodesAlike(p history.Payload) bool {
+	if c.Uncoded {
+		return true
+	}
+	again, err := c.AsJSON(p)
+	return err == nil && bytes.Equal(again, c.Plain(p))
+}
+
+// asError is deferred. A codec may not expect the payload or the type.
+func asError(err *error) {
+	if v := recover(); v != nil {
+		*err = errors.New("panic: " + guard.Text(v))
+	}
 }

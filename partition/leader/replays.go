@@ -83,7 +83,7 @@ func (r *pastReader) read(ctx context.Context, bytes int64, omit func(history.Ev
 	if !r.claim.grow(needOf(&r.cfg.Memory, r.besides+bytes), r.cfg.Limits.Stuck) {
 		return errMemoryBusy
 	}
-	h := &partition.HistoryReader{Address: r.addr, Execution: r.execution, Omit: omit}
+	h := &partition.HistoryReader{Address: r.addr, Execution: r.execution, Omit: omit, Sums: true}
 	for _, row := range r.tail {
 		h.AddRows(row.payloads)
 	}

@@ -118,6 +118,44 @@ func TestCleanupThatACancellationRefused(t *testing.T) {
 	})
 }
 
+// The call before it succeeds despite the cancellation.
+func TestCleanupThatIsTheFirstToGetTheCancellation(t *testing.T) {
+	after := func(then func(*orch) error, end, effects, toCheck string) story {
+		return story{meanwhile: cancels, end: end, effects: effects, toCheck: toCheck, code: func(o *orch) error {
+			if err := steps(o, "room"); err != nil {
+				return err
+			}
+			return then(o)
+		}}
+	}
+	release := func(o *orch) error { return errorOf(Undo.Call(o, "room")) }
+	tell(t, map[string]story{
+		"a call": after(func(o *orch) error {
+			//reprisevet:ignore it is the mistake
+			defer Undo.Call(o, "room")
+			return nil
+		}, "Completed 10s", "room", `activity "undo" was canceled before it had finished`),
+		"an event": after(func(o *orch) error {
+			defer func() { _ = reprise.NewEvent[none]("free").Send(o, "next", none{}) }()
+			return nil
+		}, "Completed 10s", "room", `event "free" was canceled before it had finished`),
+
+		"the code returns the error": after(release, "Canceled 10s canceled", "room", ""),
+		"the code stops on purpose": after(func(o *orch) error {
+			if err := release(o); !errors.Is(err, reprise.ErrCanceled) {
+				return err
+			}
+			return nil
+		}, "Completed 10s", "room", ""),
+		"the code does something else": after(func(o *orch) error {
+			if release(o) == nil {
+				return nil
+			}
+			return o.Shielded(func(o *orch) error { return errorOf(Quick.Call(o, "mail")) })
+		}, "Completed 10s", "room mail", ""),
+	})
+}
+
 // missingSaga gives Compensate a variable that stays nil.
 func missingSaga(then func(*orch) error) func(*orch) error {
 	return func(o *orch) error {
