@@ -19,6 +19,11 @@ import (
 // default options. An activity is a Go function that may do anything, such as I/O. It runs
 // at least once, and its outcome is recorded exactly once.
 //
+// An error with one of your codes (see [NewError] and [CodedError]), or one that is [NonRetryable], is the answer of
+// the service. Any other error, a panic and a timeout are trouble: the attempt may have acted. Without [Retry],
+// [RetryWith] and [AtMostOnce], an answer ends the call, and trouble is tried again with the same key. After 30 attempts
+// in a day, the call waits for a new release, "reprise retry" or "reprise resolve".
+//
 // Attempts may run one after the other on the same goroutine. So the function must undo
 // runtime.LockOSThread before it returns. To change a thread for good, start a goroutine.
 type Activity[In, Out any] struct{ plain activity }
@@ -102,7 +107,7 @@ func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []A
 		f.trail.began(history.AwaitedStep{TaskID: last.ID(), Name: name})
 		return last
 	}
-	if limit, beat := options.timeout, options.task.HeartbeatTimeout; options.retries.policy != nil && !options.local {
+	if limit, beat := options.timeout, options.task.HeartbeatTimeout; options.retries.policy != nil && !options.retries.policy.IsDefault() && !options.local {
 		all.retriedAfter = min(cmp.Or(limit, beat), cmp.Or(beat, limit))
 	}
 	if options.local {
@@ -145,7 +150,7 @@ func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 			return nil, &history.Failure{Type: history.FailurePending, Message: err.Error()}
 		}
 		if err != nil {
-			return nil, failureOfAttempt(ctx, r.codec, err)
+			return nil, a.classified(failureOfAttempt(ctx, r.codec, err), err)
 		}
 		return output, nil
 	}
@@ -220,8 +225,8 @@ type TimeLimit time.Duration
 // program completes it.
 //
 // An attempt of an activity that takes longer fails with [ErrTimeout], and its context is
-// canceled. The call returns when the function has, or after the grace, and its
-// error also is [ErrOutcomeUnknown].
+// canceled. By default, another attempt follows; [ScheduleToClose] limits the whole call. After the last attempt, the call
+// returns when the function has, or after the grace, and its error also is [ErrOutcomeUnknown].
 //
 // A sub-orchestration that takes longer is canceled with [ErrTimeout] as the
 // cause. It may clean up, and its parent gets the outcome that it ends with.
@@ -265,8 +270,8 @@ func ScheduleToClose(d time.Duration) ActivityOption {
 
 // AtMostOnce prevents a second run when the outcome of the first is unknown. If the node
 // dies during an attempt, the activity fails with [ErrOutcomeUnknown]; if the attempt
-// times out after its start, with [ErrTimeout]. Retries follow only errors that the
-// function returned. Each attempt costs one more commit, before it starts.
+// times out after its start, with [ErrTimeout]. No error is retried by default, and
+// [Retry] follows only errors that the function returned. Each attempt costs one more commit, before it starts.
 //
 // A rewind repeats an attempt with an unknown outcome only if the
 // operator allows repeats.
@@ -321,7 +326,7 @@ func limit(what string, d time.Duration, set func(*activityOptions)) ActivityOpt
 // a [Saga], first waits until all that led to it is committed. So it runs again with the same input and Key, and a
 // higher Fence. For long steps, use normal activities.
 //
-// The function must be bound on the nodes that run the orchestrator. [Retry] waits with
+// The function must be bound on the nodes that run the orchestrator. Retries wait with
 // durable timers. Set a [Timeout]: without one, a function that does not return blocks the
 // orchestrator. Activity.Start returns only when the function has returned.
 func Local() ActivityOption {
@@ -331,7 +336,9 @@ func Local() ActivityOption {
 // beginLocal makes the attempts of an activity run inside the episode.
 func beginLocal(o *Orchestration, all *attempts, name string, inType reflect.Type, input history.Payload, first *engine.FirstInput, options activityOptions) {
 	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: comparerOf(o, inType)}
-	all.next = options.retries.inCode(o)
+	if all.next = all.retriesLocalTrouble; !options.retries.policy.IsDefault() {
+		all.next = options.retries.inCode(o)
+	}
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++
 		task.ListIfRunning = all.needsListing()

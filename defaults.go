@@ -3,11 +3,13 @@ package reprise
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // WithDefaultRetry sets the [Retry] for activities that the registry's orchestrators call without Retry or [RetryWith].
+// It replaces the rule that [Activity] describes, so it also repeats errors with a code.
 // Retry(1, 0) exempts an activity. It does not apply to those with [AtMostOnce] or [Local], or to package durablehttp.
 //
 // You may add or change it while instances are open. Activities that are scheduled keep what they have.
@@ -42,13 +44,16 @@ type activityDefaults struct {
 }
 
 func (d *activityDefaults) complete(activity string, s *activityOptions) {
-	if strings.HasPrefix(activity, "reprise.") { // ours have their own retries and limits
+	if isOurs(activity) {
 		return
 	}
 	if s.timeout == 0 && s.task.HeartbeatTimeout == 0 && s.task.ScheduleToClose == 0 { // long work has these, and would never finish
 		s.timeout = d.timeout
 	}
-	if s.retries.policy == nil && s.retries.handler == nil && !s.local && !s.task.AtMostOnce {
-		s.retries.policy = d.retries.policy
+	if s.retries.policy != nil || s.retries.handler != nil || s.task.AtMostOnce {
+		return
+	}
+	if s.retries.policy = d.retries.policy; s.retries.policy == nil || s.local {
+		s.retries.policy = history.DefaultRetry
 	}
 }

@@ -19,7 +19,7 @@ import (
 type Error struct{ code, message string }
 
 // NewError returns an error value with a durable code, which must be unique in your
-// programs. Codes that begin with "reprise." are reserved.
+// programs. Codes that begin with "reprise." are reserved. An [Activity] that returns the error has got an answer.
 func NewError(code, message string) *Error { return &Error{code, message} }
 
 // Error implements error.
@@ -54,6 +54,9 @@ func (e *Error) Is(target error) bool {
 //	func (*Declined) ErrorCode() string { return "card.declined" }
 //
 // An exported field of type error is restored as a *[RemoteError].
+//
+// An [Activity] that returns such an error has got an answer. That does not hold for the errors of libraries which have
+// this method by chance: types whose code depends on a field, and types that also have ErrorMessage, as those of AWS do.
 type CodedError interface {
 	error
 	ErrorCode() string
@@ -71,10 +74,9 @@ var (
 	ErrCanceled = NewError("reprise.canceled", "canceled")
 	// ErrTerminated: the sub-orchestration was terminated.
 	ErrTerminated = NewError("reprise.terminated", "orchestration was terminated")
-	// ErrOutcomeUnknown: the activity may have run, but its outcome is unknown. An attempt timed
-	// out, was canceled while it ran, or was lost with its node, and no later one succeeded.
-	// An activity wraps this error itself if its request got no answer, so that a [Saga]
-	// undoes the step.
+	// ErrOutcomeUnknown: the activity may have run, but its outcome is unknown. An attempt returned an error
+	// without a code, panicked, timed out, was canceled while it ran, or was lost with its node, and no later one
+	// succeeded. A [Saga] undoes such a step.
 	ErrOutcomeUnknown = NewError("reprise.outcome_unknown", "the outcome of the activity is unknown")
 	// ErrPending is returned by an activity that an outside program will complete, with
 	// the token of the attempt: [AttemptInfo.Token].
@@ -148,7 +150,7 @@ type PanicError struct {
 // Error implements error. The text does not include the stack.
 func (e *PanicError) Error() string { return "panic: " + e.Value }
 
-// NonRetryable marks an error so that it is not retried, whatever the retry policy says.
+// NonRetryable marks an error as an answer that is not retried, whatever the retry policy says.
 // It returns nil for nil.
 //
 //	if !order.Valid() {

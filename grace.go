@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNotBegun says that an attempt of an activity, or a sub-orchestration, certainly never began. Earlier attempts, if
-// there were any, have failed with ordinary errors. So there is nothing to undo. The error also is the reason, such as
+// there were any, have failed with answers. So there is nothing to undo. The error also is the reason, such as
 // [ErrTimeout].
 var ErrNotBegun = NewError("reprise.not_begun", "it never began")
 

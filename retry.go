@@ -25,8 +25,8 @@ type Retries struct {
 //
 //	Charge.Call(o, order, reprise.Retry(5, time.Second, reprise.MaxInterval(time.Minute)))
 //
-// The orchestrator sees the last failure. An ordinary error also is [ErrOutcomeUnknown] if an
-// earlier attempt may have acted. Attempts of an activity share one idempotency key.
+// Unlike the default of an [Activity], it also repeats errors with a code, and it gives up. The orchestrator sees the last
+// failure. That also is [ErrOutcomeUnknown] if an attempt may have acted, as after an error without a code. Attempts of an activity share one idempotency key.
 // Each attempt of a sub-orchestration is a new execution.
 func Retry(attempts int, first time.Duration, opts ...RetryOption) Retries {
 	policy := history.RetryPolicy{MaxAttempts: attempts, First: first, Backoff: 2}
@@ -153,7 +153,10 @@ type RetryHandler func(RetryContext) (wait time.Duration, again bool)
 type whatNext func(attempt int, f *history.Failure, err error) (wait backOff, again bool)
 
 // backOff is the wait before another attempt.
-type backOff struct{ least, jitter time.Duration }
+type backOff struct {
+	least, jitter time.Duration
+	repair        bool // it lasts until [history.UntilRepair]
+}
 
 // attempts makes the attempts of something that an orchestrator started.
 type attempts struct {
@@ -245,8 +248,12 @@ func (a *attempts) ended(p *engine.Promise) {
 			if p.Failure.RetryAfter() == 0 {
 				a.about.Failures++
 			}
-			a.future.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
-			a.o.h.AllowJitter(a.current, wait.jitter)
+			if wait.repair {
+				a.awaitRepair()
+			} else {
+				a.future.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
+				a.o.h.AllowJitter(a.current, wait.jitter)
+			}
 			a.report(a.count+1, due)
 			a.keepInDoubt()
 			return
@@ -306,7 +313,7 @@ func (r Retries) byHandler(o *Orchestration) whatNext {
 		if asked := f.RetryAfter(); asked > 0 {
 			wait = max(wait, asked)
 		}
-		return backOff{wait, r.jitter.Most(wait)}, again
+		return backOff{least: wait, jitter: r.jitter.Most(wait)}, again
 	}
 }
 
@@ -332,6 +339,6 @@ func (r Retries) inCode(o *Orchestration) whatNext {
 		if again {
 			o.h.NoteRetry(r.policy, attempt, err)
 		}
-		return backOff{next.Sub(o.h.Now()), r.policy.MostJitter(first, o.h.Now(), next)}, again
+		return backOff{next.Sub(o.h.Now()), r.policy.MostJitter(first, o.h.Now(), next), next.Equal(history.UntilRepair)}, again
 	}
 }

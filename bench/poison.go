@@ -19,7 +19,7 @@ import (
 var (
 	panicking = reprise.NewOrchestrator[reprise.None, reprise.None]("bench.panicking")
 	exploding = reprise.NewOrchestrator[reprise.None, reprise.None]("bench.exploding")
-	explode   = reprise.NewActivity[reprise.None, reprise.None]("bench.explode")
+	explode   = reprise.NewActivity[reprise.None, reprise.None]("bench.explode", reprise.Retry(1, 0))
 	leaking   = reprise.NewOrchestrator[reprise.None, reprise.None]("bench.leaking")
 	leak      = reprise.NewActivity[reprise.None, reprise.None]("bench.leak")
 	giant     = reprise.NewOrchestrator[reprise.None, string]("bench.giant")

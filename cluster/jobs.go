@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -50,6 +51,13 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	}
 	if err := n.checkChoice(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
+	}
+	if actions.Of(r.Change.Action).Activities {
+		if n.layouts.FormatLevel() < history.RepairLevel {
+			return 0, fmt.Errorf("%w before a job can %s activities", ErrNeedsUpgrade, r.Change.Action)
+		}
+		wait, _ := history.ParseWait(r.Filter.WaitsFor) // Fitting has checked it
+		r.Change.Activity = wait.Target
 	}
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
@@ -205,6 +213,8 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 		return err
 	case history.LetFail:
 		return n.LetFail(ctx, leader.LetFailRequest{Instance: of, Identity: who})
+	case history.RetryNow, history.Resolve:
+		return n.repairActivities(ctx, c, of, who)
 	case history.Raise:
 		return n.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: c.Data, Identity: who})
 	}

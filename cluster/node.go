@@ -451,7 +451,7 @@ func (n *Node) connect() {
 // newLeader returns the leader of a partition.
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
-		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs,
+		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs, ActivityPrograms: n.activityPrograms,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
 		TraceFunctions: n.dispatcher.TraceFunctions,
 		AskToEnd:       n.dispatcher.AskToEnd,

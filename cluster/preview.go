@@ -54,6 +54,9 @@ func (n *Node) Refusals(ctx context.Context, ref leader.InstanceRef) (map[histor
 }
 
 func validatePreview(c history.Change) error {
+	if c.Action == history.RetryNow || c.Action == history.Resolve {
+		return fmt.Errorf("%s needs the task of an activity", c.Action)
+	}
 	if c.Action != history.Raise {
 		return c.Validate()
 	}

@@ -48,7 +48,7 @@ type site struct {
 func withSite(t *testing.T, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := reprise.NewRegistry()
-		reprise.Bind(r, step, func(context.Context, string) (string, error) { return "", errors.New(evil) })
+		reprise.Bind(r, step, func(context.Context, string) (string, error) { return "", reprise.NewError("refused", evil) })
 		reprise.Bind(r, wire, func(context.Context, string) (string, error) { return "", reprise.ErrOutcomeUnknown })
 		reprise.Bind(r, write, func(_ *reprise.EntityContext, state *reprise.Raw, text reprise.Raw) (reprise.None, error) {
 			*state = text

@@ -29,7 +29,7 @@ func withPayouts(t *testing.T, test func(s *site, paid *atomic.Int32)) {
 		r, price, pay := reprise.NewRegistry(), reprise.NewActivity[string, string]("price"), reprise.NewActivity[string, string]("pay"+evil)
 		reprise.Bind(r, price, func(context.Context, string) (string, error) {
 			if !repaired.Load() {
-				return "", errors.New(evil)
+				return "", reprise.NewError("refused", evil)
 			}
 			return "7", nil
 		})

@@ -37,7 +37,7 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 	}
 	view := instance{Instance: in, Past: func() *past { return v.pastOf(ctx, in) }}
 	for _, a := range actions.Table {
-		if action := history.Action(a.Name); !a.OnlyParked || slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
+		if action := history.Action(a.Name); !a.Activities && (!a.OnlyParked || slices.ContainsFunc(in.Causes, history.Cause.MayLetFail)) {
 			view.Actions = append(view.Actions, offer{action, refusals[action]})
 		}
 	}

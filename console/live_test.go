@@ -4,7 +4,6 @@ package console_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -126,9 +125,9 @@ func TestLiveAttemptsOfAFanOut(t *testing.T) {
 		reprise.Bind(r, part, func(_ context.Context, last bool) (string, error) {
 			if last {
 				time.Sleep(20 * time.Second)
-				return "", errors.New("the last one broke")
+				return "", reprise.NewError("refused", "the last one broke")
 			}
-			return "", errors.New("no")
+			return "", reprise.NewError("refused", "no")
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, _ string) (string, error) {
 			for range 30 {

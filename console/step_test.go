@@ -33,7 +33,7 @@ func withApproval(t *testing.T, test func(*site)) {
 			t.Fatal(err)
 		}
 		r, echo := reprise.NewRegistry(reprise.WithCodec(codec)), reprise.NewActivity[string, string]("echo")
-		reprise.Bind(r, step, func(context.Context, string) (string, error) { return "", errors.New(evil) })
+		reprise.Bind(r, step, func(context.Context, string) (string, error) { return "", reprise.NewError("refused", evil) })
 		reprise.Bind(r, echo, func(_ context.Context, in string) (string, error) {
 			time.Sleep(2 * time.Second)
 			return "echo of " + strings.Repeat(in, 10_000), nil

@@ -156,7 +156,9 @@ func (e *explanation) addDetails(v *visit, c history.Cause) {
 	case history.ActivityRunning:
 		e.say(" on %s", c.Place())
 	case history.ActivityBacksOff, history.CodeBacksOff, history.ActivityHeld:
-		e.sayTime(" at ", c.Until)
+		if !c.AwaitsRepair() {
+			e.sayTime(" at ", c.Until)
+		}
 	case history.ActivityNeedsPermit:
 		e.addPermit(v, c.Limiter)
 	case history.ActivityCanceled:

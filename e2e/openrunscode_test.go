@@ -145,11 +145,11 @@ func callTeller(ctx context.Context, step string) error {
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return fmt.Errorf("%w: %w", reprise.ErrOutcomeUnknown, err)
+		return reprise.NonRetryable(fmt.Errorf("%w: %w", reprise.ErrOutcomeUnknown, err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("book %s: %s", step, resp.Status)
+		return reprise.NewError("refused", fmt.Sprintf("book %s: %s", step, resp.Status))
 	}
 	return nil
 }

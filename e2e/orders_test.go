@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -41,7 +40,7 @@ var (
 	double = reprise.NewActivity[stepInput, stepOutput]("e2e.double", reprise.Retry(20, 10*time.Millisecond))
 )
 
-var errPlanned = errors.New("fails as planned")
+var errPlanned = reprise.NewError("planned", "fails as planned")
 
 // errStale must never be recorded. It would fail the order.
 var errStale = reprise.NewError("e2e.stale", "the ledger has seen a higher fence")

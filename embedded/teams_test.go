@@ -4,7 +4,6 @@ package embedded_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -29,7 +28,7 @@ func runTeam(t *testing.T, c *client.Client, team string) {
 	reprise.Bind(r, flow, func(o *reprise.Orchestration, in int) (int, error) { return step.Call(o, in) })
 	reprise.Bind(r, step, func(ctx context.Context, in int) (int, error) {
 		if reprise.Attempt(ctx).Number == 1 {
-			return 0, reprise.HoldAll(errors.New("too many requests"), 200*time.Millisecond)
+			return 0, reprise.HoldAll(reprise.NewError("refused", "too many requests"), 200*time.Millisecond)
 		}
 		return in, reprise.NewStream[int](team+"-stream").Write(ctx, in)
 	})

@@ -16,9 +16,7 @@ func TestEachActionHasARow(t *testing.T) {
 	}
 	var declared []Action
 	for _, m := range regexp.MustCompile(` Action = "(.*)"`).FindAllSubmatch(source, -1) {
-		if a := Action(m[1]); a != RetryNow {
-			declared = append(declared, a)
-		}
+		declared = append(declared, Action(m[1]))
 	}
 	if slices.Sort(declared); !slices.Equal(JobActions(), declared) {
 		t.Errorf("internal/actions has rows for %q, want %q", JobActions(), declared)
@@ -28,7 +26,14 @@ func TestEachActionHasARow(t *testing.T) {
 		if row.Event {
 			c.Event = "go"
 		}
-		f, err := c.Fitting(Filter{})
+		if row.Outcome {
+			c.Data = Payload("1")
+		}
+		var f Filter
+		if row.Activities {
+			f.WaitsFor = "activity:charge"
+		}
+		f, err := c.Fitting(f)
 		if err != nil || !slices.EqualFunc(f.Status, row.Statuses, func(s Status, name string) bool { return s.String() == name }) {
 			t.Errorf("%s selects %v, %v; want %v", row.Name, f.Status, err, row.Statuses)
 		}

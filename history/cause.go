@@ -94,7 +94,7 @@ const (
 	ActivityByToken    CauseState = "by-token"    // it waits for completion by its token
 	ActivityUnbound    CauseState = "unbound"     // no node runs it, no matter how much room there is
 	ActivitySuspect    CauseState = "suspect"     // it waits for a trial, because processes died while it ran
-	ActivityHeld       CauseState = "held"        // it, or its name, is held until Until, because it ends its process
+	ActivityHeld       CauseState = "held"        // it keeps failing; or it, or its name, is held until Until, because it ends its process
 )
 
 // CodeBacksOff is the state of a step that the code of the orchestrator tries again later; see [CodeRetry]. Its
@@ -157,6 +157,9 @@ func (c Cause) WithCode() Cause {
 	c.Code, c.Subject, c.NeedsPerson = string(r.Code), r.Subject, c.NeedsPerson || r.Code.NeedsPerson()
 	return c
 }
+
+// AwaitsRepair reports whether an activity has used up its attempts; see [DefaultAttempts].
+func (c Cause) AwaitsRepair() bool { return c.Code == string(reason.KeepsFailing) }
 
 // MayLetFail reports whether an instance is parked instead of failing, so that [LetFail] applies to it.
 func (c Cause) MayLetFail() bool {
@@ -343,6 +346,8 @@ func (c Cause) activity() string {
 	}
 	if why, unread := strings.CutPrefix(c.LastFailure, FailureNoKey+": "); unread && c.WithCode().Code == string(reason.UnknownField) {
 		text.WriteString(": " + why)
+	} else if c.LastFailure != "" && c.AwaitsRepair() {
+		text.WriteString("; last error: " + c.LastFailure)
 	} else if c.LastFailure != "" {
 		text.WriteString(", after " + c.LastFailure)
 	}

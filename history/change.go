@@ -18,7 +18,7 @@ type Change struct {
 	Recursive bool `json:",omitempty"`
 	// WithoutChildren lets the sub-orchestrations run on. It is for [Terminate] and [Suspend].
 	WithoutChildren bool `json:"-" msgpack:"-"`
-	// Event and Data are the event for [Raise].
+	// Event and Data are the event for [Raise]. For [Resolve], Data is the result; without that, Reason is the error.
 	Event string  `json:",omitempty"`
 	Data  Payload `json:",omitempty"`
 	// NewIDs starts the orchestrations again under new IDs. It is for [Restart].
@@ -27,6 +27,8 @@ type Change struct {
 	Undone Undone `json:",omitempty" msgpack:",omitempty"`
 	// Guard has the operator's choices for a [Rewind]; nil: there are none.
 	Guard *Guard `json:",omitempty" msgpack:",omitempty"`
+	// Activity is the name for [RetryNow] and [Resolve]. The node takes it from the filter of the job.
+	Activity string `json:",omitempty" msgpack:",omitempty"`
 }
 
 // Action is the kind of a [Change]: the name of the command that does the same to one orchestration. The
@@ -44,10 +46,10 @@ const (
 	Restart   Action = "restart"
 	Purge     Action = "purge"
 	LetFail   Action = "let-fail"
+	// In a job, these two are for the activities that have failed, and wait for their next attempt or a repair.
+	RetryNow Action = "retry"
+	Resolve  Action = "resolve"
 )
-
-// RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
-const RetryNow Action = "retry"
 
 // JobActions returns the actions of jobs, sorted by name.
 func JobActions() []Action {
@@ -67,9 +69,6 @@ func (c Change) WithDefaults() Change {
 
 // Fits reports whether the change does something to an orchestration with the given status.
 func (c Change) Fits(s Status) bool {
-	if c.Action == RetryNow {
-		return !s.Ended()
-	}
 	return c.NewIDs || slices.Contains(actions.Of(c.Action).Statuses, s.String())
 }
 
@@ -85,7 +84,9 @@ func (c Change) Validate() error {
 		return fmt.Errorf("a job cannot %q orchestrations; use one of %s", c.Action, strings.Join(names, ", "))
 	case uses.Event && c.Event == "":
 		return fmt.Errorf("%s needs the name of an event", c.Action)
-	case !uses.Event && (c.Event != "" || c.Data != nil):
+	case uses.Outcome && (c.Data == nil) == (c.Reason == ""):
+		return fmt.Errorf("%s needs either a result, or the text of an error", c.Action)
+	case !uses.Event && (c.Event != "" || c.Data != nil && !uses.Outcome):
 		return fmt.Errorf("%s takes no event", c.Action)
 	case !uses.Recursive && c.Recursive:
 		return fmt.Errorf("%s cannot change sub-orchestrations", c.Action)
@@ -112,6 +113,9 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	action := actions.Of(c.Action)
 	if action.OnlyParked && f.WaitsFor == "" {
 		f.WaitsFor = WaitsForCode.String()
+	}
+	if w, _ := ParseWait(f.WaitsFor); action.Activities && w.Kind != WaitsForActivity {
+		return f, fmt.Errorf("%s needs the filter --waits-for activity:NAME", c.Action)
 	}
 	if c.Action == Rewind && f.WaitsFor == WaitsForDecision.String() {
 		action.Statuses = []string{Running.String()}

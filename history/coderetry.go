@@ -41,6 +41,9 @@ func (r CodeRetry) Wait() Wait {
 	return Wait{Kind: r.Kind}
 }
 
+// AwaitsRepair reports whether Decision is a task with [AwaitRepair], and no timer.
+func (r CodeRetry) AwaitsRepair() bool { return r.Due.Equal(UntilRepair) }
+
 // Step names what is tried again.
 func (r CodeRetry) Step() string {
 	switch r.Kind {
@@ -69,7 +72,7 @@ func (r *CodeRetry) fields(c *pack.Codec) {
 func (f *Failure) Brief() string {
 	text := f.Message
 	switch f.Type {
-	case "", "*errors.errorString", "*fmt.wrapError": // these types tell a person nothing
+	case "", "*errors.errorString", "*fmt.wrapError", "*reprise.Error": // these types tell a person nothing
 	default:
 		text = fmt.Sprintf("%s: %s", f.Type, f.Message)
 	}

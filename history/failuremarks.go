@@ -15,7 +15,7 @@ type failureMark struct {
 // recognizedTypes are the types of failures that code can tell from others.
 var recognizedTypes = []string{
 	FailurePanic, FailureTimeout, FailureOutcomeUnknown, FailureTerminated, FailureCanceled, FailureExists,
-	FailureTooDeep, FailureFlooded, FailureTooLarge, FailureNoHandler, FailureEnded, FailureStreamFull,
+	FailureTooDeep, FailureFlooded, FailureTooLarge, FailureNoHandler, FailureEnded, FailureStreamFull, failureTrouble,
 }
 
 // marks returns the marks of the failure itself.

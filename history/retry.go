@@ -12,7 +12,7 @@ import (
 // RetryPolicy says how the partition's leader repeats a failing activity. It stands in the
 // TaskScheduled event, so the orchestrator does not run for a retry.
 type RetryPolicy struct {
-	MaxAttempts  int           // attempts in all, at least 1
+	MaxAttempts  int           // attempts in all, at least 1; but see [DefaultRetry]
 	First        time.Duration // wait before the second attempt
 	Backoff      float64       // factor from one wait to the next, at least 1
 	MaxInterval  time.Duration // longest wait; 0: no limit
@@ -43,6 +43,9 @@ func (p *RetryPolicy) fields(c *pack.Codec) {
 // the first attempt could begin, now is when this one failed. A nil policy allows one
 // attempt. A wait that the failure asks for replaces that of the policy.
 func (p *RetryPolicy) Next(attempt int, first, now time.Time, f *Failure) (next time.Time, again bool) {
+	if p.IsDefault() {
+		return nextByDefault(attempt, now, f)
+	}
 	if p == nil || attempt >= p.MaxAttempts || f.NonRetriable || slices.Contains(p.NonRetryable, f.Code) && f.Code != "" {
 		return time.Time{}, false
 	}

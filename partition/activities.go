@@ -116,7 +116,7 @@ func (a *Activity) Encode() []byte {
 		fields = 33
 	case a.Writing != nil:
 		fields = 31
-	case a.Losses.Any():
+	case a.Losses.Any() || len(a.Losses.Programs) > 0:
 		fields = 30
 	case len(a.Attempts) > 0:
 		fields = 24

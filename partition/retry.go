@@ -14,11 +14,14 @@ func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, a
 		return time.Time{}, false // the attempt may have had its effect
 	}
 	next, again = a.Retry.Next(a.Attempt, a.First, now, f)
-	if again && !a.CloseBy.IsZero() && !next.Before(a.CloseBy) {
+	if again && !a.CloseBy.IsZero() && !next.Before(a.CloseBy) && !next.Equal(history.UntilRepair) { // a repair may come in time
 		return time.Time{}, false
 	}
 	return next, again
 }
+
+// AwaitsRepair reports whether a pending activity has used up its attempts; see [history.DefaultAttempts].
+func (a *Activity) AwaitsRepair() bool { return a.NextAttempt.Equal(history.UntilRepair) }
 
 // ScheduleRetry schedules the next attempt of a pending activity after the attempt with
 // this fence failed. It returns the timers that were armed.
@@ -41,6 +44,9 @@ func ScheduleRetry(s Store, a Address, taskID int32, activity *Activity, next ti
 // armed.
 func EndBackoff(s Store, a Address, taskID int32, activity *Activity, now time.Time) []Timer {
 	return activity.update(s, a, taskID, func() {
+		if activity.AwaitsRepair() {
+			activity.Losses.Programs = nil
+		}
 		activity.NextAttempt = rows.NormalTime(now)
 		if n := len(activity.Attempts); n > 0 {
 			activity.Attempts[n-1].Retry = activity.NextAttempt

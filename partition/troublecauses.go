@@ -14,7 +14,7 @@ const maxCausesOfTitle = 5
 // instances were not read.
 func causeOf(t history.Trouble) string {
 	byKind := []string{history.TroubleFailed, history.TroubleSuspended, history.TroubleActivity}
-	byCode := []reason.Code{reason.Panicked, reason.OperationPanicked, reason.Unrecordable, reason.NeedsDecision}
+	byCode := []reason.Code{reason.Panicked, reason.OperationPanicked, reason.Unrecordable, reason.NeedsDecision, reason.KeepsFailing}
 	if t.Code == "" && slices.Contains(byKind, t.Kind) || slices.Contains(byCode, reason.Code(t.Code)) {
 		return (&history.Failure{Message: t.Detail}).Group()
 	}

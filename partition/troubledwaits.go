@@ -115,7 +115,7 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 	}
 	t := history.Trouble{Name: w.Target, Count: 1, Example: a.ID, Filter: history.Filter{WaitsFor: w.String()}}
 	for _, r := range rec.Retries {
-		if r.Wait() == w && r.Kind != history.WaitsForChild && f.keepsFailing(r.Attempt, r.First, r.Due) {
+		if r.Wait() == w && r.Kind != history.WaitsForChild && !r.AwaitsRepair() && f.keepsFailing(r.Attempt, r.First, r.Due) {
 			t.Kind, t.Title, t.Detail, t.Oldest = history.TroubleActivity, r.Step()+" is failing", detail(r.LastFailure), r.First
 			f.found.note(t)
 			return nil
@@ -167,6 +167,14 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 			t.Title, t.Detail = reason.ActivityUnbound.Title(fmt.Sprintf("activity %q", x.Name)), detail(err.Error())
 			why := reason.Of(err).Or(reason.ActivityUnbound)
 			t.Code, t.Subject = string(why.Code), detail(why.Subject)
+		case x.AwaitsRepair():
+			t.Title, t.Code = reason.KeepsFailing.Title(fmt.Sprintf("activity %q", x.Name)), string(reason.KeepsFailing)
+			t.Detail = detail(x.LastFailure)
+			for _, r := range rec.Retries {
+				if r.Decision == id {
+					t.Detail = detail(r.LastFailure)
+				}
+			}
 		case held != nil:
 			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
 			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))

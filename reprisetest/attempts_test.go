@@ -77,7 +77,7 @@ func TestAttemptsShareTheKeyAndRaiseTheFence(t *testing.T) {
 					attempts <- reprise.Attempt(ctx)
 					switch call {
 					case 1:
-						return "", errors.New("not yet")
+						return "", reprise.NewError("refused", "not yet")
 					case 2:
 						<-ctx.Done()
 					}
@@ -125,7 +125,7 @@ func TestAtMostOnceOverrulesARetryHandler(t *testing.T) {
 		began := make(chan struct{}, 10)
 		s := start(t, errands(func(ctx context.Context, _ int) (string, error) {
 			if began <- struct{}{}; reprise.Attempt(ctx).Number == 1 {
-				return "", errors.New("busy")
+				return "", reprise.NewError("refused", "busy")
 			}
 			<-ctx.Done()
 			return "", ctx.Err()
@@ -216,7 +216,7 @@ func TestClientCompletesAPendingActivity(t *testing.T) {
 
 func TestPanicOfAnActivityIsItsFailure(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		c := start(t, errands(func(context.Context, int) (string, error) { panic("out of paper") }), brief).Client()
+		c := start(t, errands(func(context.Context, int) (string, error) { panic("out of paper") }, reprise.Retry(1, 0)), brief).Client()
 		if _, err := begin(t, c, "e").Result(t.Context()); err == nil || !strings.Contains(err.Error(), "out of paper") {
 			t.Errorf("got %v", err)
 		}
@@ -286,7 +286,7 @@ func TestNodeCountsTheWork(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		s := start(t, errands(func(ctx context.Context, _ int) (string, error) {
 			if reprise.Attempt(ctx).Number == 1 {
-				return "", errors.New("not yet")
+				return "", reprise.NewError("refused", "not yet")
 			}
 			return "done", nil
 		}, reprise.Retry(2, time.Second)), brief)

@@ -53,7 +53,7 @@ func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 				case repaired.Load():
 					shipped.Add(1)
 				default:
-					return "", errors.New("no van")
+					return "", reprise.NewError("refused", "no van")
 				}
 				return in, nil
 			})

@@ -165,7 +165,7 @@ func TestLosingChildrenCleanUp(t *testing.T) {
 // client must be able to tell it from the deadline of its own call.
 func TestTimeoutIsDeadlineExceeded(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		slow := reprise.NewActivity[reprise.None, int]("slow", reprise.Timeout(time.Minute))
+		slow := reprise.NewActivity[reprise.None, int]("slow", reprise.Timeout(time.Minute), reprise.Retry(1, 0))
 		var missed []string
 		r := with(func(o *reprise.Orchestration, n int) (any, error) {
 			_, activity := slow.Call(o, reprise.None{})

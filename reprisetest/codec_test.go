@@ -48,7 +48,7 @@ func TestRewindWithTheCodecOfTheRegistry(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			if !repaired {
-				return 0, errors.New("out of stock")
+				return 0, reprise.NewError("refused", "out of stock")
 			}
 			return n, nil
 		})

@@ -7,7 +7,6 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -59,7 +58,7 @@ func TestConversationIsStoredOnce(t *testing.T) {
 				t.Errorf("step %d has got another conversation", p.Step)
 			}
 			if p.Step%10 == 0 && reprise.Attempt(ctx).Number == 1 || p.Left == 2 && !repaired.Load() {
-				return "", errors.New("the model is busy")
+				return "", reprise.NewError("refused", "the model is busy")
 			}
 			return messages[p.Step], nil
 		})

@@ -87,7 +87,7 @@ func TestDeadlineKeepsItsPlaceAmongMessages(t *testing.T) {
 						}
 					}
 					if c.rewound && !failed.Swap(true) {
-						return errors.New("the registry of bidders is down")
+						return reprise.NewError("refused", "the registry of bidders is down")
 					}
 					return nil
 				}))

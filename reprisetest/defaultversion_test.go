@@ -90,7 +90,7 @@ func TestDefaultVersionAfterRewinds(t *testing.T) {
 		r, repaired := notaries(), atomic.Bool{}
 		reprise.Bind(r, check, func(context.Context, reprise.None) (none reprise.None, err error) {
 			if time.Sleep(time.Second); !repaired.Load() {
-				err = errors.New("not yet")
+				err = reprise.NewError("refused", "not yet")
 			}
 			return none, err
 		})
@@ -161,7 +161,7 @@ func TestDefaultVersionOfAnAdoptedChild(t *testing.T) {
 		r, repaired := notaries(), atomic.Bool{}
 		reprise.Bind(r, check, func(context.Context, reprise.None) (none reprise.None, err error) {
 			if !repaired.Load() {
-				err = errors.New("not yet")
+				err = reprise.NewError("refused", "not yet")
 			}
 			return none, err
 		})

@@ -30,7 +30,7 @@ func subscribe(t *testing.T, start starter) *subscription {
 	billing := reprise.NewOrchestrator[int, reprise.None]("billing")
 	reprise.Bind(r, charge, reprise.NoOutput(func(ctx context.Context, invoice int) error {
 		s.keys.Store(reprise.Attempt(ctx).Key, invoice)
-		return reprise.ErrOutcomeUnknown
+		return reprise.NonRetryable(reprise.ErrOutcomeUnknown)
 	}))
 	reprise.Bind(r, billing, func(o *reprise.Orchestration, _ int) (none reprise.None, _ error) {
 		for {

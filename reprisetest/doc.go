@@ -58,6 +58,8 @@
 //     minute. An endless loop ends only at go test -timeout.
 //   - Endless waits. If a call takes longer than [Patience], the test fails and says what
 //     the instance waits for.
+//   - Steps that keep failing. If a call waits for an activity that has used up its default retries, the
+//     test fails and says how to give the error a code. Outside a bubble, it fails after four attempts.
 //   - Endless panics. If a call waits for a step that keeps panicking under RetryForever, the
 //     test fails with the stack, after at most 1,000 attempts. It fails only after [Patience] if
 //     the run also waits for a timer or an event, or if the run or the call has a time limit.

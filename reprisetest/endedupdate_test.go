@@ -46,7 +46,7 @@ func newCashbox(t *testing.T, start starter, rules rules, code func(*reprise.Orc
 	x.broken.Store("a")
 	reprise.Bind(r, cashboxOpen, func(_ context.Context, in string) (_ reprise.None, err error) {
 		if time.Sleep(2 * time.Second); x.broken.Load() == in { // simulated; a payment arrives while the step runs
-			err = errors.New("broken")
+			err = reprise.NewError("refused", "broken")
 		}
 		return reprise.None{}, err
 	})

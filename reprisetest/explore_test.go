@@ -4,7 +4,6 @@ package reprisetest
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -158,7 +157,7 @@ func TestExplorePassesCorrectProgram(t *testing.T) {
 		shaky := reprise.NewActivity[string, string]("shaky", reprise.Retry(2, time.Second), reprise.Timeout(time.Second))
 		reprise.Bind(r, shaky, func(ctx context.Context, in string) (string, error) {
 			if reprise.Attempt(ctx).Number == 1 {
-				return "", errors.New("busy")
+				return "", reprise.NewError("refused", "busy")
 			}
 			return in, nil
 		})

@@ -112,7 +112,7 @@ func TestFakesKeepInterceptorsAndRetries(t *testing.T) {
 		}))
 		n := reprisetest.Start(t, r, fakeDeliver(""), fakeWithdraw, reprisetest.Fake(charge, func(ctx context.Context, in order) (string, error) {
 			if in.ID == "o" && reprise.Attempt(ctx).Number < 3 {
-				return "", errors.New("try again")
+				return "", reprise.NewError("refused", "try again")
 			}
 			return "fake", nil
 		}))

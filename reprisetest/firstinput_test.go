@@ -68,7 +68,7 @@ var (
 	priceRefund  = reprise.NewActivity[reducedPrice, reducedPrice]("refund")
 	priceAccount = reprise.NewEntity[int]("account")
 	priceDebit   = reprise.NewOperation[reducedPrice, reducedPrice](priceAccount, "debit")
-	errNoStock   = errors.New("no stock")
+	errNoStock   = reprise.NewError("no_stock", "no stock")
 )
 
 // note refuses a price of 0.
@@ -76,7 +76,7 @@ func (s *priceShop) note(what string, p reducedPrice) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.calls = append(s.calls, fmt.Sprint(what, " ", p.Discount)); p.Cents == 0 {
-		return errors.New("declined")
+		return reprise.NewError("refused", "declined")
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func payingFare(ctx context.Context, end string) error {
 		<-ctx.Done()
 	}
 	time.Sleep(10 * time.Second) // simulated; the test can suspend the run meanwhile
-	return map[string]error{"unknown": reprise.ErrOutcomeUnknown, "declined": errors.New("declined"), "hangs": errors.New("aborted")}[end]
+	return map[string]error{"unknown": reprise.ErrOutcomeUnknown, "declined": reprise.NewError("refused", "declined"), "hangs": errors.New("aborted")}[end]
 }
 
 func TestTerminationListsOpenActivities(t *testing.T) {

@@ -42,7 +42,7 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 						t.Errorf("call %s has got another document", in[:3])
 					}
 					if string(in[:3]) == "035" && broken.Load() {
-						return 0, errors.New("the model is busy")
+						return 0, reprise.NewError("refused", "the model is busy")
 					}
 					return 1, nil
 				}

@@ -24,7 +24,7 @@ type graceBank struct {
 }
 
 var (
-	graceCharge = reprise.NewActivity[string, int]("charge")
+	graceCharge = reprise.NewActivity[string, int]("charge", reprise.Retry(1, 0))
 	graceRefund = reprise.NewActivity[string, int]("refund")
 	graceChild  = reprise.NewOrchestrator[string, int]("child")
 	graceIdle   = reprise.NewOrchestrator[string, int]("idle")
@@ -57,7 +57,7 @@ func (b *graceBank) charge(in string) (int, error) {
 	case "unknown":
 		return 0, reprise.ErrOutcomeUnknown
 	case "declined":
-		return 0, errors.New("declined")
+		return 0, reprise.NewError("refused", "declined")
 	}
 	return 1, nil
 }

@@ -79,7 +79,7 @@ func TestIdleYear(t *testing.T) {
 				return err
 			},
 			"time limit": func(o *reprise.Orchestration) error {
-				if _, err := slow.Call(o, "hang", reprise.Timeout(wait)); !errors.Is(err, reprise.ErrTimeout) {
+				if _, err := slow.Call(o, "hang", reprise.Timeout(wait), reprise.Retry(1, 0)); !errors.Is(err, reprise.ErrTimeout) {
 					return fmt.Errorf("no timeout, but %v", err)
 				}
 				return nil

@@ -184,7 +184,7 @@ func TestScheduledRunGetsTheLastResult(t *testing.T) {
 		reprise.DefaultVersion(r, count.Version("1"))
 		reprise.Bind(r, last, func(ctx context.Context, _ reprise.None) (int, error) {
 			if calls.Add(1) == 2 {
-				return 0, errors.New("not today")
+				return 0, reprise.NewError("refused", "not today")
 			}
 			n, _, err := client.LastResult(ctx, client.From(ctx), "counter", count)
 			return n, err

@@ -17,7 +17,9 @@ func TestRetriesHaveNoJitter(t *testing.T) {
 		failing := reprise.NewActivity[reprise.None, reprise.None]("failing", reprise.Retry(3, time.Minute, reprise.Jitter(5)))
 		twice := reprise.NewOrchestrator[reprise.None, time.Duration]("twice")
 		r := reprise.NewRegistry()
-		reprise.Bind(r, failing, func(context.Context, reprise.None) (reprise.None, error) { return reprise.None{}, errors.New("no") })
+		reprise.Bind(r, failing, func(context.Context, reprise.None) (reprise.None, error) {
+			return reprise.None{}, reprise.NewError("refused", "no")
+		})
 		reprise.Bind(r, twice, func(o *reprise.Orchestration, in reprise.None) (time.Duration, error) {
 			began := o.Now()
 			_, byLeader := failing.Call(o, in)

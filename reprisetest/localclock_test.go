@@ -41,7 +41,7 @@ func TestPausesCountFromTheEndOfALocalActivity(t *testing.T) {
 					began = append(began, time.Now())
 					time.Sleep(900 * time.Millisecond)
 					ended = append(ended, time.Now())
-					return 0, errors.New("busy")
+					return 0, reprise.NewError("refused", "busy")
 				})
 				if _, err := client.Execute(t.Context(), start(t, r).Client(), test, 0); err != nil || len(began) != 2 {
 					t.Fatalf("%d attempts, %v", len(began), err)

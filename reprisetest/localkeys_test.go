@@ -118,7 +118,7 @@ func TestSagaKnowsOfALostLocalAttempt(t *testing.T) {
 				if lost && !tried.Swap(true) {
 					return in, s.pay(ctx, "", "")
 				}
-				return in, errors.New("the bank is down")
+				return in, reprise.NewError("refused", "the bank is down")
 			})
 			reprise.Bind(r, refund, func(_ context.Context, in reprise.None) (reprise.None, error) { refunded.Store(true); return in, nil })
 			n := start(t, r)
@@ -261,7 +261,7 @@ func TestSuspensionKeepsTheOutcomeOfALocalStep(t *testing.T) {
 		reprise.Bind(r, decline, func(context.Context, string) (int, error) {
 			b.note("begin")
 			time.Sleep(100 * time.Millisecond) // the suspension comes meanwhile
-			return 0, errors.New("declined")
+			return 0, reprise.NewError("refused", "declined")
 		})
 		h, err := client.Run(t.Context(), start(t, r).Client(), graceOrder, "")
 		if err != nil {

@@ -186,7 +186,7 @@ func TestLateEventStartsTheNextRunAfterARewind(t *testing.T) {
 		shopper := reprise.NewOrchestrator[string, reprise.None]("shopper")
 		reprise.Bind(r, settle, func(_ context.Context, items string) (string, error) {
 			if !repaired.Load() {
-				return "", errors.New("closed")
+				return "", reprise.NewError("refused", "closed")
 			}
 			return items, nil
 		})

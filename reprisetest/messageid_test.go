@@ -115,7 +115,7 @@ func TestMessageIDAfterRewind(t *testing.T) {
 				reprise.Bind(r, step, func(context.Context, int) (string, error) {
 					time.Sleep(time.Second) // simulated; the repetition comes meanwhile
 					if !repaired.Load() {
-						return "", errors.New("broken")
+						return "", reprise.NewError("refused", "broken")
 					}
 					return "done", nil
 				})
@@ -243,7 +243,7 @@ func rewindPastAnUpdate(t *testing.T, rules rules, then string) {
 		r, step := rules.registry(), reprise.NewActivity[int32, string]("step")
 		reprise.Bind(r, step, func(_ context.Context, n int32) (string, error) {
 			if charges.Add(n) == 0 {
-				return "", errors.New("broken")
+				return "", reprise.NewError("refused", "broken")
 			}
 			return "", nil
 		})

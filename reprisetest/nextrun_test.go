@@ -46,7 +46,7 @@ func talks(rules rules) *reprise.Registry {
 	reprise.Bind(r, talkSave, func(_ context.Context, in string) (string, error) {
 		time.Sleep(2 * time.Second) // simulated; messages arrive meanwhile
 		if strings.Contains(in, "!") && !failed.Swap(true) {
-			return "", errors.New("the disk is full")
+			return "", reprise.NewError("refused", "the disk is full")
 		}
 		return in, nil
 	})

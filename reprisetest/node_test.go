@@ -61,7 +61,7 @@ func shop() (r *reprise.Registry, charged *atomic.Int64) {
 	reprise.Bind(r, fulfil, fulfilOrder)
 	reprise.Bind(r, charge, func(ctx context.Context, in order) (string, error) {
 		if charged.Add(1) < 3 {
-			return "", errors.New("the card company does not answer")
+			return "", reprise.NewError("refused", "the card company does not answer")
 		}
 		return fmt.Sprintf("receipt of %s, attempt %d", in.ID, reprise.Attempt(ctx).Number), nil
 	})

@@ -220,7 +220,7 @@ func TestNextRunWaitsForAnEndingActivity(t *testing.T) {
 		reprise.Bind(r, slowStep, func(ctx context.Context, d time.Duration) (reprise.None, error) {
 			<-ctx.Done()
 			time.Sleep(d) // simulated cleanup
-			return reprise.None{}, errors.New("stopped")
+			return reprise.None{}, reprise.NewError("refused", "stopped")
 		})
 	})
 }

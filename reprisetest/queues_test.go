@@ -79,7 +79,7 @@ func obedientRegistry() *reprise.Registry {
 	reprise.Bind(r, delegator, delegate)
 	var failed sync.Once
 	reprise.Bind(r, failsOnce, func(context.Context, reprise.None) (_ reprise.None, err error) {
-		failed.Do(func() { err = errors.New("not this time") })
+		failed.Do(func() { err = reprise.NewError("refused", "not this time") })
 		return reprise.None{}, err
 	})
 	return r

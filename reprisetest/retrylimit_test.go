@@ -89,7 +89,7 @@ func TestRewindGivesALaterAttemptTheWholeTime(t *testing.T) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, pay, func(_ context.Context, in reprise.None) (reprise.None, error) {
 			if calls.Add(1) == 1 {
-				return in, errors.New("the bank is busy")
+				return in, reprise.NewError("refused", "the bank is busy")
 			}
 			time.Sleep(5 * time.Second) // of simulated time, so that it outlasts the second that is left
 			return in, nil
@@ -135,7 +135,7 @@ func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
 		reprise.Bind(r, invoice, func(_ context.Context, in reprise.None) (reprise.None, error) { return in, nil })
 		reprise.Bind(r, ship, func(_ context.Context, in reprise.None) (reprise.None, error) {
 			time.Sleep(5 * time.Second) // of simulated time, so that it fails during the wait
-			return in, errors.New("the parcel is lost")
+			return in, reprise.NewError("refused", "the parcel is lost")
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
 			parcel := ship.Start(o, in)

@@ -43,7 +43,7 @@ func TestRewindRepeatsNoActivityThatRunsAtMostOnce(t *testing.T) {
 					r := reprise.NewRegistry()
 					reprise.Bind(r, pay, func(ctx context.Context, _ string) (string, error) {
 						if trouble == "declined" && !mended.Load() {
-							return "", errors.New("declined")
+							return "", reprise.NewError("refused", "declined")
 						}
 						switch payments.Add(1); {
 						case mended.Load(), trouble == "a later error":

@@ -134,13 +134,13 @@ func TestRewoundChildClearsUpItsOutcome(t *testing.T) {
 // bindTwoTries binds a parent that tries its child twice under one ID. One charge has an unknown outcome; the others
 // are declined.
 func bindTwoTries(charges *atomic.Int32, unknown int32) func(*reprise.Registry) {
-	charge := reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
+	charge := reprise.NewActivity[reprise.None, reprise.None]("buying.charge", reprise.Retry(1, 0))
 	return func(r *reprise.Registry) {
 		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
 			if charges.Add(1) == unknown {
 				return none, reprise.ErrOutcomeUnknown
 			}
-			return none, errors.New("declined")
+			return none, reprise.NewError("refused", "declined")
 		})
 		reprise.Bind(r, buyingChild, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return charge.Call(o, none) })
 		reprise.Bind(r, buyingParent, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
@@ -183,7 +183,7 @@ func TestDisplacedRetryKeepsTheOutcomeOfItsLastTry(t *testing.T) {
 // the receipt has had.
 func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 	var (
-		charge   = reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
+		charge   = reprise.NewActivity[reprise.None, reprise.None]("buying.charge", reprise.Retry(1, 0))
 		receipt  = reprise.NewOrchestrator[reprise.None, reprise.None]("buying.receipt")
 		mail     = reprise.NewActivity[reprise.None, reprise.None]("buying.mail")
 		repaired atomic.Bool
@@ -224,7 +224,7 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		buying{pay, []reprise.ChildOption{reprise.InQueue(onePerKey, "acme")}}.bind(r)
 		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
 			if !repaired.Load() {
-				return none, errors.New("declined")
+				return none, reprise.NewError("refused", "declined")
 			}
 			return none, nil
 		})

@@ -118,7 +118,7 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 							if in == "hangs" {
 								<-ctx.Done()
 							} else if in == "blocked" {
-								return "", errors.New("the card is blocked")
+								return "", reprise.NewError("refused", "the card is blocked")
 							} else if in == "with a key" {
 								reprise.Attempt(ctx)
 							} else if id := reprise.AttemptWithoutKey(ctx).Instance; in == "suspends" {
@@ -127,9 +127,9 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 										t.Error(err)
 									}
 								})
-								return "", errors.Join(errors.New("the card is blocked"), node.Suspend(ctx, id, ""))
+								return "", errors.Join(reprise.NewError("refused", "the card is blocked"), node.Suspend(ctx, id, ""))
 							}
-							return "", errors.New("the line is down")
+							return "", reprise.NewError("refused", "the line is down")
 						}
 						if in != "check" {
 							payments.Add(1)
@@ -138,7 +138,7 @@ func TestRewindRepeatsNoStepThatTheCodeHasReplaced(t *testing.T) {
 					})
 					reprise.Bind(r, ship, func(context.Context, string) (string, error) {
 						if time.Sleep(time.Minute); !mended.Load() { // of simulated time, so that it outlasts the payment
-							return "", errors.New("the line is down")
+							return "", reprise.NewError("refused", "the line is down")
 						}
 						return "", nil
 					})

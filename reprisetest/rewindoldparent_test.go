@@ -4,7 +4,6 @@ package reprisetest_test
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -31,7 +30,7 @@ func TestRewindOfACanceledParentReachesItsChild(t *testing.T) {
 				reprise.Bind(r, pay, func(context.Context, int) (int, error) { return 0, nil })
 				reprise.Bind(r, repay, func(context.Context, int) (int, error) {
 					if !repaired.Load() {
-						return 0, errors.New("the bank is down")
+						return 0, reprise.NewError("refused", "the bank is down")
 					}
 					return 0, nil
 				})

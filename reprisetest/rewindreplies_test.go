@@ -411,7 +411,7 @@ func TestUnknownStepStaysListedThroughARewind(t *testing.T) {
 						t.Fatalf("%v, and lists %v; want %d", in.Status, in.ToCheck, n)
 					}
 				}
-				w.down.Store(new(error(reprise.ErrOutcomeUnknown)))
+				w.down.Store(new(reprise.NonRetryable(reprise.ErrOutcomeUnknown)))
 				w.settle(client.Raise(t.Context(), w.c, w.id, stayConfirm, true))
 				want(true, 1)
 				if w.rewind(history.RedoUndone); c.then != nil {
@@ -430,7 +430,7 @@ func TestPlanOfACanceledRunWhoseUndoFailed(t *testing.T) {
 		w := openInn(t, start, func(o *reprise.Orchestration, day int) (_ int, err error) {
 			defer func() {
 				if err != nil {
-					err = errors.New("no trip")
+					err = reprise.NewError("refused", "no trip")
 				}
 			}()
 			var saga reprise.Saga

@@ -39,7 +39,7 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 				r := reprise.NewRegistry()
 				reprise.Bind(r, check, func(_ context.Context, day int) (int, error) {
 					if day < int(validFrom.Load()) {
-						return 0, errors.New("not valid")
+						return 0, reprise.NewError("refused", "not valid")
 					}
 					return 0, nil
 				})
@@ -273,7 +273,7 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 		})
 		reprise.Bind(r, kioskNumber, func(_ context.Context, in string) (string, error) {
 			if !mended.Load() {
-				return "", errors.New("down")
+				return "", reprise.NewError("refused", "down")
 			}
 			return in, nil
 		})

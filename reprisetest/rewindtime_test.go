@@ -63,7 +63,7 @@ func TestLaterTimeRepeatsNoStepInARewind(t *testing.T) {
 					reprise.Bind(r, pay, func(context.Context, string) (string, error) { payments.Add(1); return "", nil })
 					reprise.Bind(r, ship, func(context.Context, string) (string, error) {
 						if !mended.Load() {
-							return "", errors.New("no truck")
+							return "", reprise.NewError("refused", "no truck")
 						}
 						return "", nil
 					})

@@ -290,7 +290,7 @@ func TestStartAndSendSparesFailedRun(t *testing.T) {
 		reprise.Bind(r, open, func(context.Context, string) (string, error) {
 			time.Sleep(200 * time.Millisecond) // simulated; the second item arrives in the last turn
 			if !repaired.Load() {
-				return "", errors.New("closed")
+				return "", reprise.NewError("refused", "closed")
 			}
 			return "", nil
 		})

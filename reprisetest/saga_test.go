@@ -3,7 +3,6 @@
 package reprisetest_test
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/reprise-run/reprise"
@@ -14,7 +13,7 @@ import (
 func TestStepsWithOptions(t *testing.T) {
 	pack := reprise.NewOrchestrator[int, string]("pack")
 	withdraw := reprise.NewOperation[int, int](accounts, "withdraw")
-	errNoTruck := errors.New("no truck")
+	errNoTruck := reprise.NewError("refused", "no truck")
 	bothWays(t, func(t *testing.T, start starter) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, deposit, func(_ *reprise.EntityContext, a *account, cents int) (int, error) {

@@ -76,7 +76,7 @@ func sayAll(ctx context.Context, s reprise.Stream[string], letters string) error
 	return nil
 }
 
-var errStutter = errors.New("stutter")
+var errStutter = reprise.NewError("stutter", "stutter")
 
 func TestStreamsKeepWhatSucceeds(t *testing.T) {
 	failsOnce := func(ctx context.Context) error {

@@ -104,8 +104,8 @@ func (w *kiosk) breaks(calls ...string) {
 	w.broken = map[string]error{}
 	for _, call := range calls {
 		name, unclear := strings.CutSuffix(call, "?")
-		if w.broken[name] = errors.New("no " + name); unclear {
-			w.broken[name] = fmt.Errorf("%s: %w", name, reprise.ErrOutcomeUnknown)
+		if w.broken[name] = reprise.NewError("refused", "no "+name); unclear {
+			w.broken[name] = reprise.NonRetryable(fmt.Errorf("%s: %w", name, reprise.ErrOutcomeUnknown))
 		}
 	}
 }

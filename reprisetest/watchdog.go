@@ -123,6 +123,7 @@ func (w *watchdog) around(next client.Handler) client.Handler {
 		defer cancel()
 		if call.Instance != "" {
 			go w.watch(context.WithValue(during, own{}, true), call.Instance)
+			go w.watchTrouble(context.WithValue(during, own{}, true), call.Instance)
 		}
 		err := next(during, call)
 		if err == nil || ctx.Err() != nil || during.Err() == nil {

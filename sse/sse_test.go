@@ -49,7 +49,7 @@ func startChat(t *testing.T) *client.Client {
 		}
 		err := tokens.Write(ctx, "wrong")
 		time.Sleep(time.Minute) // of the bubble's time: readers see the item
-		return "", errors.Join(err, errors.New("cut off"))
+		return "", errors.Join(err, reprise.NewError("refused", "cut off"))
 	})
 	reprise.Bind(r, chat, func(o *reprise.Orchestration, in string) (string, error) {
 		if err := tokens.Publish(o, "searching"); err != nil {

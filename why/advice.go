@@ -176,6 +176,15 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 }
 
 func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
+	if c.AwaitsRepair() {
+		return []Advice{
+			{Text: fmt.Sprintf("If activity %q has a bug, deploy a repair; it is tried again at once. If the error is the answer of a service, give it a code with reprise.NewError", c.Target)},
+			{"If the cause is gone, try it again", a.command("retry", task)},
+			{"Or do that in all orchestrations", a.command("retry", nil, "--waits-for", history.Wait{Kind: c.Kind, Target: c.Target}.String())},
+			{"Or give the activity its result by hand", a.command("resolve", task, "--result", "JSON")},
+			{"Or let it fail", a.command("resolve", task, "--failure", "TEXT")},
+		}
+	}
 	repair := fmt.Sprintf("Deploy a program in which activity %q is repaired; it gets a try at once. The output of the ended processes may have the stack", c.Target)
 	if c.OnWorker || c.OnGoWorker {
 		repair = fmt.Sprintf("Deploy workers in which activity %q is repaired. The output of the ended workers may have the stack", c.Target)

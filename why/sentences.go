@@ -316,6 +316,8 @@ func attempt(c history.Cause) string {
 		return "has been running" + since(c.Began)
 	case c.State == history.ActivityBacksOff, c.State == history.CodeBacksOff:
 		return "begins after a back-off, at " + moment(c.Until)
+	case c.AwaitsRepair():
+		return "does not begin: " + c.Reason
 	case c.State == history.ActivityHeld:
 		return fmt.Sprintf("does not begin before %s: %s", moment(c.Until), c.Reason)
 	case c.State == history.ActivityNeedsPermit:

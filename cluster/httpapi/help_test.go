@@ -38,7 +38,7 @@ func registry(failed *sync.Map) *reprise.Registry {
 	r := reprise.NewRegistry()
 	reprise.Bind(r, upper, func(_ context.Context, s string) (string, error) {
 		if _, again := failed.LoadOrStore(s, true); !again && strings.Contains(s, "bad") {
-			return "", errors.New("out of capitals")
+			return "", reprise.NewError("refused", "out of capitals")
 		}
 		return strings.ToUpper(s), nil
 	})

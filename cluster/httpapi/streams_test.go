@@ -33,7 +33,7 @@ func chatRegistry(fail chan struct{}) *reprise.Registry {
 		case <-fail:
 		case <-ctx.Done():
 		}
-		return "", errors.Join(err, errors.New("cut off"))
+		return "", errors.Join(err, reprise.NewError("refused", "cut off"))
 	})
 	reprise.Bind(r, reprise.NewOrchestrator[string, string]("chat"), func(o *reprise.Orchestration, in string) (string, error) {
 		if _, err := ask.Call(o, in); err != nil {

@@ -75,8 +75,9 @@ func TestActionNeedsTheRoleOfItsCall(t *testing.T) {
 		history.Purge:     durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName,
 		history.LetFail:   reprisev1.ParkedService_LetFail_FullMethodName,
 		history.RetryNow:  reprisev1.RepairService_RetryActivity_FullMethodName,
+		history.Resolve:   reprisev1.RepairService_ResolveActivity_FullMethodName,
 	}
-	for _, action := range append(history.JobActions(), history.RetryNow) {
+	for _, action := range history.JobActions() {
 		if got, want := needOfAction(action), permissions[calls[action]]; got != want {
 			t.Errorf("%s needs %+v, and its call %q needs %+v", action, got, calls[action], want)
 		}

@@ -46,7 +46,7 @@ func newOutage(t *testing.T, options ...reprise.RegistryOption) *outage {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.effects = append(s.effects, "wire")
-		return 0, reprise.ErrOutcomeUnknown
+		return 0, reprise.NonRetryable(reprise.ErrOutcomeUnknown)
 	})
 	order := reprise.NewOrchestrator[string, int]("order")
 	reprise.Bind(r, order, func(o *reprise.Orchestration, kind string) (_ int, err error) {

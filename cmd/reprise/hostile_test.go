@@ -50,7 +50,7 @@ func oddRegistry() *reprise.Registry {
 	once := reprise.NewActivity[string, string]("once" + oddName)
 	again := reprise.NewActivity[string, string]("again"+oddName, reprise.Retry(9, time.Hour))
 	for _, activity := range []reprise.Activity[string, string]{once, again} {
-		reprise.Bind(r, activity, func(context.Context, string) (string, error) { return "", errors.New(oddError) })
+		reprise.Bind(r, activity, func(context.Context, string) (string, error) { return "", reprise.NewError("refused", oddError) })
 	}
 	reprise.Bind(r, reprise.NewOrchestrator[reprise.Raw, reprise.Raw]("echo"), func(_ *reprise.Orchestration, in reprise.Raw) (reprise.Raw, error) { return in, nil })
 	write := reprise.NewOperation[reprise.Raw, reprise.None](reprise.NewEntity[reprise.Raw]("board"), "write"+oddName)

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -35,7 +34,7 @@ var (
 func bindConsult(r *reprise.Registry) {
 	reprise.Bind(r, consult, func(ctx context.Context, units int64) (reprise.None, error) {
 		if reprise.Spent(ctx, units); units == 429 {
-			return reprise.None{}, reprise.HoldAll(errors.New("status 429"), time.Hour)
+			return reprise.None{}, reprise.HoldAll(reprise.NewError("refused", "status 429"), time.Hour)
 		}
 		return reprise.None{}, nil
 	})

@@ -34,7 +34,7 @@ func TestTheReleasesOfARunAreShownAndSelectIt(t *testing.T) {
 		}
 		return brush.Call(o, n)
 	})
-	reprise.Bind(steps, brush, func(context.Context, int) (int, error) { return 0, errors.New("dry") })
+	reprise.Bind(steps, brush, func(context.Context, int) (int, error) { return 0, reprise.NewError("refused", "dry") })
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for release, r := range map[string]*reprise.Registry{"v1": runs, "v2\n": steps} {

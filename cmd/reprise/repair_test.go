@@ -68,6 +68,9 @@ func TestRepairOfActivities(t *testing.T) {
 		{args: []string{"resolve", "i", "3", "--failure="}, code: 2, stderr: "--failure is empty"},
 		{args: []string{"resolve", "i", "3"}, code: 2, stderr: "either --result or --failure"},
 		{args: []string{"resolve", "i", "3", "--result", "1", "--failure", "x"}, code: 2, stderr: "either --result or --failure"},
+		{args: []string{"retry", "--name", "order"}, code: 2, stderr: "--waits-for activity:NAME"},
+		{args: []string{"resolve", "--waits-for", "timer", "--failure", "x"}, code: 2, stderr: "--waits-for activity:NAME"},
+		{args: []string{"resolve", "i", "3", "--result", "1", "--dry-run"}, code: 2, stderr: "only with filters"},
 	} {
 		got := try(t, "", c.args...)
 		if got.code != c.code || got.stdout != "" || !strings.Contains(got.stderr, c.stderr) {

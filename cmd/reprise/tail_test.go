@@ -37,7 +37,7 @@ func openChat(t *testing.T, codec reprise.Codec, fail chan struct{}) (flag strin
 		case <-fail:
 		case <-ctx.Done():
 		}
-		return "", errors.Join(err, errors.New("cut off"))
+		return "", errors.Join(err, reprise.NewError("refused", "cut off"))
 	})
 	reprise.Bind(r, reprise.NewOrchestrator[reprise.None, string]("chat"), func(o *reprise.Orchestration, _ reprise.None) (string, error) {
 		if _, err := reprise.NewEvent[reprise.None]("go").Await(o); err != nil {
@@ -54,7 +54,7 @@ func openChat(t *testing.T, codec reprise.Codec, fail chan struct{}) (flag strin
 		if failed.Swap(true) {
 			return nil
 		}
-		return errors.New("no luck")
+		return reprise.NewError("refused", "no luck")
 	}))
 	reprise.Bind(r, reprise.NewOrchestrator[reprise.None, reprise.None]("again"), reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
 		if err := tokens.Publish(o, "before"); err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -27,7 +26,7 @@ func restaurant(divide func(bill, guests int) int) *reprise.Registry {
 	r := reprise.NewRegistry()
 	reprise.Bind(r, lookUp, func(_ context.Context, table int) (int, error) {
 		if table == 13 {
-			return 0, errors.New("no such table")
+			return 0, reprise.NewError("refused", "no such table")
 		}
 		return 90, nil
 	})

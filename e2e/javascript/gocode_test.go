@@ -34,7 +34,7 @@ var (
 
 func bind(r *reprise.Registry) {
 	reprise.Bind(r, goDouble, func(_ context.Context, n int) (int, error) { return 2 * n, nil })
-	reprise.Bind(r, goRefuse, func(_ context.Context, why string) (int, error) { return 0, errors.New(why) })
+	reprise.Bind(r, goRefuse, func(_ context.Context, why string) (int, error) { return 0, reprise.NewError("refused", why) })
 	reprise.Bind(r, goAdd, func(_ *reprise.EntityContext, sum *int, n int) (int, error) {
 		*sum += n
 		return *sum, nil

@@ -4,7 +4,6 @@ package journeys
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func bindQuotes(r *reprise.Registry) {
 	})
 	reprise.Bind(r, price, func(_ context.Context, key string) (none, error) {
 		if key == overdrawn {
-			return none{}, reprise.HoldAll(errors.New("status 429 Too Many Requests"), time.Hour)
+			return none{}, reprise.HoldAll(reprise.NewError("refused", "status 429 Too Many Requests"), time.Hour)
 		}
 		return none{}, nil
 	})

@@ -4,7 +4,6 @@ package journeys
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -66,7 +65,7 @@ func bind(r *reprise.Registry) {
 	}
 	reprise.Bind(r, row, func(_ context.Context, n int) (none, error) {
 		if n == badRow {
-			return none{}, errors.New("the price is missing")
+			return none{}, reprise.NewError("refused", "the price is missing")
 		}
 		return none{}, nil
 	})
@@ -151,7 +150,7 @@ func callOutside(ctx context.Context, activity string) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return errors.New("the service answered " + answer.Status)
+		return reprise.NewError("refused", "the service answered "+answer.Status)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (s *Shop) Registry() *reprise.Registry {
 func (s *Shop) step(ctx context.Context, name string) (string, error) {
 	switch {
 	case name == "charge" && s.Declines.Load():
-		return "", errors.New("the card was declined")
+		return "", reprise.NonRetryable(errors.New("the card was declined"))
 	case name == "pack":
 		select {
 		case <-s.Packed:

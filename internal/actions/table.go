@@ -5,8 +5,9 @@ type Action struct {
 	Name       string   // its history.Action, and its command
 	Statuses   []string // of the orchestrations that it changes
 	OnlyParked bool     // these must also wait for code
+	Activities bool     // it changes their failing activities; for one orchestration, the caller names the task instead
 
-	Reason, Event, Recursive, NewIDs, Undone bool // the fields of history.Change that it uses
+	Reason, Event, Outcome, Recursive, NewIDs, Undone bool // the fields of history.Change that it uses
 
 	Family bool // it covers the sub-orchestrations, unless the caller says otherwise
 
@@ -49,6 +50,10 @@ var Table = []Action{
 		Effect: "They are deleted with their histories, and their IDs can be used again."},
 	{Name: "let-fail", Statuses: open, OnlyParked: true, Danger: true,
 		Effect: "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps."},
+	{Name: "retry", Statuses: open, Activities: true, Repeatable: true,
+		Effect: "Their activities that have failed, and wait for another attempt or a repair, are tried now."},
+	{Name: "resolve", Statuses: open, Activities: true, Outcome: true, Payloads: true, Danger: true,
+		Effect: "Their activities that have failed, and wait for another attempt or a repair, end with this outcome."},
 }
 
 // Of returns the row of an action; the zero value if it has none.

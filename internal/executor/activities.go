@@ -233,9 +233,9 @@ func (t *attempt) call() {
 	defer func() {
 		if v := recover(); v != nil {
 			f := &history.Failure{Type: history.FailurePanic, Message: guard.Text(v), Stack: engine.PanicStack()}
-			t.outcome.failure = envelope.SealFailure(t.activities.registry.Codec(), f.Bounded())
+			t.outcome.failure = envelope.SealFailure(t.activities.registry.Codec(), f.AsTrouble().Bounded())
 		} else if !normal {
-			t.outcome.failure = &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}
+			t.outcome.failure = (&history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}).AsTrouble()
 		}
 		t.late = t.ctx.Err() != nil
 		close(t.returned)

@@ -92,7 +92,12 @@ func (s scene) run() (all []history.Event, _ error) {
 	x.RefuseStart(s.refusal)
 	x.SetOverrun(s.overrun)
 	x.LetFail(true)
-	x.SetLocalRunner(func(engine.LocalTask) (history.Payload, *history.Failure, error) { return nil, nil, nil })
+	x.SetLocalRunner(func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
+		if task.Attempt == 1 {
+			return nil, s.localFailure, nil
+		}
+		return nil, nil, nil
+	})
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	next := append([]history.Body{&history.ExecutionStarted{Name: program.Name(), ExecutionID: "00ff"}}, s.messages...)
 	var outcomes []history.Body

@@ -28,6 +28,7 @@ type scene struct {
 	recordedWith []reprise.RegistryOption
 	messages     []history.Body     // arrive behind the start
 	failures     []*history.Failure // of the first calls; the others succeed
+	localFailure *history.Failure   // of the first attempt of each local activity
 	result       history.Payload    // of each activity
 	refusal      string             // of the first start
 	overrun      *history.Failure
@@ -158,6 +159,9 @@ var scenes = map[string]scene{
 		saga.OnFailure(o, "booking", func(o *reprise.Orchestration) error { return errorOf(refund.Call(o, 1)) })
 		return errorOf(charge.Call(o, 1))
 	})},
+	patches.RetriesLocalTrouble: {localFailure: &history.Failure{Type: history.FailureTimeout, Message: "too slow"}, code: func(o *reprise.Orchestration) error {
+		return errorOf(charge.Call(o, 1, reprise.Local()))
+	}},
 	patches.DoubtsServerErrors: {result: history.Payload(`{"Status":500,"URL":"http://127.0.0.1/charge"}`), code: func(o *reprise.Orchestration) error {
 		_, err := durablehttp.JSON[int, int](o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge"}, 1)
 		return show(o, errors.Is(err, reprise.ErrOutcomeUnknown))

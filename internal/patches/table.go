@@ -34,6 +34,7 @@ const (
 
 	SelectReportsCancellation = "reprise.select-reports-cancellation"
 	RefusedCallEnds           = "reprise.call-without-room-ends"
+	RetriesLocalTrouble       = "reprise.local-trouble-is-retried"
 	DoubtsServerErrors        = "reprise.http-server-error-may-have-acted"
 )
 
@@ -104,6 +105,7 @@ var Table = map[string]Row{
 
 	SelectReportsCancellation: {8, 0, "Select returned the index of a canceled future as if that had won"},
 	RefusedCallEnds:           {8, 0, "a call for which the turn had no room never ended, so its saga undid nothing"},
+	RetriesLocalTrouble:       {8, 0, "any error of a local activity without a policy was final"},
 	DoubtsServerErrors:        {8, 0, "a durable HTTP call took a status such as 500 for proof that the server had done nothing"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},

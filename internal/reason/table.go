@@ -52,6 +52,7 @@ const (
 	ActivityUnbound Code = "activity-unbound"
 	NoLabels        Code = "no-labels"
 	ActivityDrained Code = "activity-drained"
+	KeepsFailing    Code = "keeps-failing"
 )
 
 // Why an activity or a turn is in a queue.
@@ -194,6 +195,7 @@ var table = []row{
 	{code: ActivityUnbound, title: "no node runs %s", person: true},
 	{code: NoLabels, within: ActivityUnbound, texts: []string{"*that binds it has the labels %s"}, person: true},
 	{code: ActivityDrained, within: ActivityUnbound, texts: []string{"*it can run only on drained nodes: %s"}, person: true},
+	{code: KeepsFailing, texts: []string{"it keeps failing, and waits for a new release, a retry or a result by hand"}, title: "%s keeps failing, and waits for a repair", person: true},
 
 	{code: Idle, title: "%s shows no sign of life", person: true, advice: []Advice{
 		{Text: "The next attempt waits until the function returns, so let it pass its context to all that it calls. To end this attempt, restart its {host}. If the work is only slow, wait: its result counts"},

@@ -44,6 +44,7 @@ type activities struct {
 	unnoted  unnoted
 	holds    atomic.Int32 // calls of [Leader.HoldAttempts] that are not released; any goroutine may change it
 	suspects suspects
+	repairs  repairWaits
 }
 
 // attempt is a pending activity in memory. Its id is that of the newest attempt.
@@ -97,6 +98,10 @@ const (
 // schedule takes a new activity. It is dispatched once its row is committed.
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
+	if a.row.Retry.AwaitsRepair() {
+		ac.holdForLocal(a)
+		return
+	}
 	a.scheduled = task.Scheduled
 	if caller := ac.callerOf(a); caller != a.row.Caller() { // so that it waits in the queue of that release
 		partition.RecordCaller(&ac.state, in.addr, task.ID, a.row, caller)

@@ -121,9 +121,9 @@ func (ac *activities) pendingRow(in *loadedInstance, taskID int32) (*partition.A
 	return partition.DecodeActivity(value)
 }
 
-// due: pending activities are read when the survey is over, and when an instance was resumed.
+// due: pending activities are read when the survey is over, when an instance was resumed, and to find repaired ones.
 func (ac *activities) due() time.Duration {
-	return dueIf(ac.surveyed && (ac.nextPending != nil || len(ac.released) > 0))
+	return dueIf(ac.surveyed && (ac.nextPending != nil || len(ac.released) > 0 || ac.repairs.next != nil))
 }
 
 // recoverPage reads a page of pending activities and dispatches those that no node runs. It
@@ -135,6 +135,9 @@ func (ac *activities) recoverPage() (err error) {
 		ac.readSettled()
 		return err
 	}
+	if len(ac.released) == 0 {
+		return ac.searchRepairs()
+	}
 	next := &ac.released[0]
 	if next[0], err = ac.recoverFrom(next[0], next[1]); next[0] == nil {
 		ac.released = ac.released[1:]
@@ -145,6 +148,17 @@ func (ac *activities) recoverPage() (err error) {
 // recoverFrom recovers a page of the pending activities in a range. It returns where the next page
 // begins; nil at the end.
 func (ac *activities) recoverFrom(from, to []byte) (next []byte, err error) {
+	return ac.readPending(from, to, func(addr partition.Address, id int32, row *partition.Activity) error {
+		if err := ac.recover(addr, id, row); err != nil {
+			return err
+		}
+		ac.wakeIfRepaired(addr, id, row)
+		return nil
+	})
+}
+
+// readPending is like recoverFrom, but calls visit.
+func (ac *activities) readPending(from, to []byte, visit func(partition.Address, int32, *partition.Activity) error) (next []byte, err error) {
 	type pending struct {
 		addr partition.Address
 		id   int32
@@ -166,7 +180,7 @@ func (ac *activities) recoverFrom(from, to []byte) (next []byte, err error) {
 		return nil, err
 	}
 	for _, p := range rows {
-		if err := ac.recover(p.addr, p.id, p.row); err != nil {
+		if err := visit(p.addr, p.id, p.row); err != nil {
 			return nil, err
 		}
 	}
@@ -181,6 +195,9 @@ func (ac *activities) recover(addr partition.Address, id int32, row *partition.A
 	ref := InstanceRef{addr.Hub, addr.ID}
 	if in := ac.instances.loaded[ref]; in != nil && in.attempts[id] != nil || ac.mayBeFound(addr.Hub, row) {
 		return nil
+	}
+	if row.Retry.AwaitsRepair() && !row.Canceled {
+		return ac.recoverForLocal(ref, id, row)
 	}
 	if err := ac.retractLost(ref, id, row); err != nil {
 		return err

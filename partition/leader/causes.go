@@ -217,6 +217,10 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 		c.Token = history.AttemptToken{Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task, Fence: a.Outside}.String()
 		return
 	}
+	if a.AwaitsRepair() {
+		describeRepairWait(c)
+		return
+	}
 	c.Overdue = rd.cfg.Dispatcher.Overdue(a.Name)
 	c.Until = a.NextAttempt
 	id := AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task}

@@ -60,6 +60,8 @@ type Config struct {
 	// order in which the executor asks them. Each has a name that changes with its code. A program
 	// that could not continue an instance does not try that again. Nil: there is one program.
 	Programs func(name string) []string
+	// ActivityPrograms is like Programs for an activity. Nil: no new program ends a wait for a repair.
+	ActivityPrograms func(history.Work) []string
 	// Space returns how much the partition may still write. The loop calls it once a second, so it
 	// must not block. Nil: there is always enough.
 	Space func() Space

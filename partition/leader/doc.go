@@ -45,7 +45,7 @@
 //   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
 //     waitinginputs.go, heldactivities.go
 //   - Activities across crashes: activityrecovery.go, latesurvey.go, notbegun.go, atmostonce.go,
-//     holdintents.go, losses.go, suspects.go
+//     holdintents.go, losses.go, suspects.go, repairwaits.go
 //   - Timers: timers.go, latetimers.go
 //   - Entities: entities.go, entityinbox.go, entityruns.go, entitywaits.go, entityreleases.go,
 //     failedsignals.go

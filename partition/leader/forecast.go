@@ -22,6 +22,8 @@ type ForecastRequest struct {
 	Undone history.Undone  `msgpack:",omitempty"`
 	Found  *RewindFindings `msgpack:",omitempty"`
 	Guard  *history.Guard  `msgpack:",omitempty"`
+	// Activity is for [history.Resolve], and selects [Forecast].Failing by name.
+	Activity string `msgpack:",omitempty"`
 }
 
 // Forecast has the facts for a [history.Preview].
@@ -34,6 +36,9 @@ type Forecast struct {
 	// Activity is the one that would be retried.
 	Activity history.Cause
 	Rewind   partition.RewindForecast
+	// Failing are the activities that wait for another attempt, or the first of them if MoreFailing is set.
+	Failing     []int32 `msgpack:",omitempty"`
+	MoreFailing bool    `msgpack:",omitempty"`
 }
 
 // Forecast says what an action would do. It changes nothing, and the loop does not wait for it. The answer is
@@ -64,6 +69,8 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 			f.setObstacle(rd.space().refuse(&StartRequest{}, !req.NewID))
 		case history.RetryNow:
 			return rd.forecastRetry(s, addr, rec, req.Task, &f)
+		case history.Resolve:
+			return rd.forecastFailing(s, addr, req.Activity, &f)
 		case history.Rewind:
 			err := rd.forecastRewind(ctx, s, addr, rec, req, &f)
 			if f.Obstacle != "" && f.Rewind.Plan == nil { // there is no room to read the history

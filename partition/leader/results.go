@@ -148,6 +148,9 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	case ac.cfg.RetryJitter:
 		next = a.row.AddJitter(a.instance.addr, a.id.TaskID, ac.now, next)
 	}
+	if next.Equal(history.UntilRepair) {
+		ac.beginRepairWait(a)
+	}
 	ac.endIfFailed(ac.retract(a))
 	ac.noteFailed(a, f, next)
 	if f.RetryAfter() == 0 {

@@ -9,7 +9,7 @@ import (
 // addBackOffs adds the steps that the code tries again after a timer.
 func (cs *causes) addBackOffs(retries []history.CodeRetry) {
 	for _, r := range retries {
-		if r.Due.IsZero() {
+		if r.Due.IsZero() || r.AwaitsRepair() { // these are pending activities
 			continue
 		}
 		c := history.Cause{

@@ -263,6 +263,7 @@ func (ac *activities) putToSleep(q *activityQueue) error {
 
 // bindingsChanged looks for sleeping queues that a node runs now.
 func (ac *activities) bindingsChanged() {
+	ac.planRepairs()
 	ac.waiting.bindings++
 	ac.waiting.sweepAgain = ac.waiting.someAsleep
 }

@@ -304,6 +304,11 @@ func (ms *Members) BindingEntity(name string) []peer.NodeID {
 	return ms.with(func(i NodeInfo) bool { return slices.Contains(i.Entities, name) })
 }
 
+// BindingActivity returns the other nodes that bind an activity.
+func (ms *Members) BindingActivity(name string) []peer.NodeID {
+	return ms.with(func(i NodeInfo) bool { return slices.Contains(i.Activities, name) })
+}
+
 // CodeOf identifies what a node can run, as its process said.
 func (ms *Members) CodeOf(name peer.NodeID) string {
 	ms.mu.Lock()

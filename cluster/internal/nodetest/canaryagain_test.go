@@ -5,7 +5,6 @@ package nodetest
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -41,7 +40,7 @@ func (s *shop) taxing(name string, rules rules, bankIsUp *atomic.Bool) *testGoWo
 	reprise.Bind(r, saleChild, func(o *reprise.Orchestration, amount int) (string, error) { return saleStep.Call(o, amount) })
 	reprise.Bind(r, saleStep, func(_ context.Context, amount int) (string, error) {
 		if !bankIsUp.Load() {
-			return "", errors.New("the bank is down")
+			return "", reprise.NewError("refused", "the bank is down")
 		}
 		return fmt.Sprint(amount * percent / 100), nil
 	})

@@ -38,7 +38,7 @@ func (s *shop) wantStopped(want bool) history.Canary {
 
 // The failures of the canary come at once. Those of the old release, if any, come after its backlog.
 func TestACanaryIsNotComparedWithABacklog(t *testing.T) {
-	down := errors.New("the bank is down")
+	down := reprise.NewError("down", "the bank is down")
 	for name, ofOld := range map[string]error{"an outage": down, "a bug": nil} {
 		t.Run(name, func(t *testing.T) {
 			withShop(t, func(t *testing.T, s *shop) {

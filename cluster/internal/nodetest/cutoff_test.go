@@ -194,7 +194,7 @@ func withGraceOfAMinute(t *testing.T, f func(*testing.T, *testCluster)) {
 
 func TestSilentNodeDelaysNoLaterStep(t *testing.T) {
 	withGraceOfAMinute(t, func(t *testing.T, w *testCluster) {
-		step := reprise.NewActivity[int, int]("step", reprise.Timeout(time.Second))
+		step := reprise.NewActivity[int, int]("step", reprise.Timeout(time.Second), reprise.Retry(1, 0))
 		w.bind = func(r *reprise.Registry, _ string) {
 			bindLateCleanup(r, step)
 			reprise.Bind(r, step, func(context.Context, int) (int, error) { time.Sleep(2 * time.Second); return 0, nil })

@@ -33,14 +33,14 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 				defer w.mu.Unlock()
 				switch {
 				case order%4 == 0:
-					return "", fmt.Errorf("item %d is sold out", order)
+					return "", reprise.NewError("refused", fmt.Sprintf("item %d is sold out", order))
 				case order%4 == 1 && !fixed:
 					panic("no box for order " + fmt.Sprint(order))
 				}
 				return "packed", nil
 			})
 			reprise.Bind(r, ship, func(o *reprise.Orchestration, order int) (string, error) {
-				parcel, err := packing.Call(o, order)
+				parcel, err := packing.Call(o, order, reprise.Retry(1, 0))
 				if err != nil {
 					return "", fmt.Errorf("order %d: %w", order, err)
 				}

@@ -232,7 +232,7 @@ func TestTokenOutlivesAFreeze(t *testing.T) {
 						return "", reprise.ErrPending
 					})
 					reprise.Bind(r, waits, func(o *reprise.Orchestration, none reprise.None) (string, error) {
-						return outside.Call(o, none, reprise.HeartbeatTimeout(20*time.Second))
+						return outside.Call(o, none, reprise.HeartbeatTimeout(20*time.Second), reprise.Retry(1, 0))
 					})
 				}
 				n := w.start("a", 1)

@@ -48,7 +48,7 @@ func runBursts(o *reprise.Orchestration, e burst) (map[string]int, error) {
 		options = append(options, reprise.OnNodes(e.Label))
 	}
 	if e.Timeout > 0 {
-		options = append(options, reprise.Timeout(e.Timeout))
+		options = append(options, reprise.Timeout(e.Timeout), reprise.Retry(1, 0))
 	}
 	if e.Once {
 		options = append(options, reprise.AtMostOnce())

@@ -124,7 +124,7 @@ func chargingFare[F interface{ total() int }](f F, bankIsUp *atomic.Bool) *repri
 	})
 	reprise.Bind(r, charge, func(_ context.Context, f F) (string, error) {
 		if !bankIsUp.Load() {
-			return "", errors.New("the bank is down")
+			return "", reprise.NewError("refused", "the bank is down")
 		}
 		return fmt.Sprint(f.total()), nil
 	})
@@ -163,7 +163,7 @@ func TestARewoundChildReachesTheRepairOfItsPanic(t *testing.T) {
 			})
 			reprise.Bind(r, saleStep, func(context.Context, int) (string, error) {
 				if !bankIsUp.Load() {
-					return "", errors.New("the bank is down")
+					return "", reprise.NewError("refused", "the bank is down")
 				}
 				return "", nil
 			})

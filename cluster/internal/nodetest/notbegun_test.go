@@ -73,7 +73,7 @@ func TestOnlyAttemptsThatBeganAreUndone(t *testing.T) {
 						case <-ctx.Done():
 						}
 					}
-					return 0, errors.New("declined")
+					return 0, reprise.NewError("refused", "declined")
 				}, opts...)
 				w.configure = func(cfg *cluster.Config) {
 					labelByName(cfg)
@@ -113,7 +113,7 @@ func TestGraceOutlivesItsLeader(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			book.write("charge")
 			return 0, nil
-		}, reprise.OnNodes("node=c"), reprise.Timeout(time.Second))
+		}, reprise.OnNodes("node=c"), reprise.Timeout(time.Second), reprise.Retry(1, 0))
 		for _, node := range []string{"a", "b", "c"} {
 			w.start(node, 3)
 		}
@@ -138,7 +138,7 @@ func TestPlannedStopUndoesNoLocalStep(t *testing.T) {
 			w.bind = bindCharges(&book, func(_ context.Context, card int) (int, error) {
 				began.write("%d", card)
 				time.Sleep(100 * time.Millisecond) // the stop comes during a charge
-				return 0, errors.New("declined")
+				return 0, reprise.NewError("refused", "declined")
 			}, reprise.Local())
 			for node := range strings.SplitSeq(nodes, "") {
 				w.start(node, len(nodes))
@@ -173,7 +173,7 @@ func TestLocalStepThatWaitedForItsCodeIsNotUndone(t *testing.T) {
 		w.crash("a")
 		w.bind = bindCharges(&book, func(context.Context, int) (int, error) {
 			book.write("declined")
-			return 0, errors.New("declined")
+			return 0, reprise.NewError("refused", "declined")
 		}, reprise.Local())
 		w.start("a", 1)
 		w.ready()

@@ -150,7 +150,7 @@ func TestBrokenValuesEndNoNode(t *testing.T) {
 		}
 		return reprise.None{}, (*nilError)(nil)
 	}
-	step := reprise.NewActivity[string, reprise.None]("broken.step")
+	step := reprise.NewActivity[string, reprise.None]("broken.step", reprise.Retry(1, 0))
 	thing := reprise.NewEntity[int]("broken.thing")
 	change := reprise.NewOperation[string, reprise.None](thing, "change")
 	bubble(t, func(t *testing.T, w *testCluster) {

@@ -202,7 +202,7 @@ func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
 				if key := reprise.Attempt(ctx).Key; repaired.Load() {
 					return key, nil
 				}
-				return "", errors.New("the bank is down")
+				return "", reprise.NewError("refused", "the bank is down")
 			})
 			reprise.Bind(r, shopOrder, func(o *reprise.Orchestration, in string) (string, error) {
 				receipt, _ := shopCharge.Call(o, in, reprise.Local())

@@ -166,7 +166,7 @@ func TestActivityGivesItsAttemptBack(t *testing.T) {
 
 func TestErrStoppingIsAnErrorOnANodeThatStays(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindJobs(func(context.Context, string, string) (string, error) { return "", reprise.ErrStopping })
+		w.bind = bindJobs(func(context.Context, string, string) (string, error) { return "", reprise.ErrStopping }, reprise.Retry(1, 0))
 		w.start("a", 1)
 		w.ready()
 		if in := w.end("a", w.launch(w.nodes["a"], startOf("jobs", "x", 1))); in.Status != history.Failed {

@@ -64,7 +64,7 @@ func (w *rehearsal) bindScenes(r *reprise.Registry, _ string) {
 			case <-ctx.Done():
 			}
 			if strings.HasPrefix(a.Name(), "bad") {
-				return 0, errors.New("no " + a.Name())
+				return 0, reprise.NewError("refused", "no "+a.Name())
 			}
 			return 0, nil
 		})
@@ -259,6 +259,9 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 		each := func(f func(id, plot string, c history.Change)) {
 			for i, plot := range []string{"waits", "waits", "fails", "completes"} {
 				for _, action := range history.JobActions() {
+					if action == history.RetryNow || action == history.Resolve { // they are for activities
+						continue
+					}
 					c := history.Change{Action: action}
 					if action == history.Raise {
 						c.Event, c.Data = "item", history.Payload("1")

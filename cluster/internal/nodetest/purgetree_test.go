@@ -4,7 +4,6 @@ package nodetest
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -88,7 +87,7 @@ func TestPurgeTreeAfterRewind(t *testing.T) {
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, label, func(context.Context, reprise.None) (none reprise.None, err error) {
 				if broken.Load() {
-					err = errors.New("no paper")
+					err = reprise.NewError("refused", "no paper")
 				}
 				return none, err
 			})

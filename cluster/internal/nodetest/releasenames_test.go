@@ -61,7 +61,7 @@ func bindExportStep(r *reprise.Registry, release string) {
 			<-ctx.Done()
 			time.Sleep(time.Second) // until its run has ended
 		}
-		return "", errors.New("a bug")
+		return "", reprise.NewError("refused", "a bug")
 	})
 }
 

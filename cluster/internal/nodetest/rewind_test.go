@@ -53,7 +53,7 @@ func (w *workshop) bindWorkshop(r *reprise.Registry, _ string) {
 		}
 		w.keys[step] = a.Key
 		if w.broken && (part == "saddle 0" || part == "bell 1" || part == "tyre") {
-			return "", errors.New("no " + part)
+			return "", reprise.NewError("refused", "no "+part)
 		}
 		w.success[step]++
 		return part, nil

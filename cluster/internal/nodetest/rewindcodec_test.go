@@ -90,7 +90,7 @@ func (w *till) bindTill(r *reprise.Registry, node string) {
 	}
 	reprise.Bind(r, tillGate, reprise.NoOutput(func(context.Context, reprise.None) error {
 		if !w.repaired() {
-			return errors.New("the gate is shut")
+			return reprise.NewError("refused", "the gate is shut")
 		}
 		return nil
 	}))

@@ -21,7 +21,7 @@ func TestRepeatedUpdateWithStartGoesToNoOtherRun(t *testing.T) {
 			step := reprise.NewActivity[bool, int]("till-step")
 			reprise.Bind(r, step, func(_ context.Context, charges bool) (int, error) {
 				if !charges {
-					return 0, errors.New("broken")
+					return 0, reprise.NewError("refused", "broken")
 				}
 				book.write("charge")
 				return 0, nil

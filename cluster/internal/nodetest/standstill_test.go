@@ -27,7 +27,7 @@ var (
 	outside  = reprise.NewActivity[reprise.None, reprise.None]("outside")
 	proceed  = reprise.NewEvent[reprise.None]("proceed")
 
-	errBroken = errors.New("the bank is closed")
+	errBroken = reprise.NewError("broken", "the bank is closed")
 )
 
 // standstill is a cluster whose orchestrations stand still, each for another cause.

@@ -51,7 +51,7 @@ func bindRecital(r *reprise.Registry, _ string) {
 	reprise.Bind(r, recite, func(ctx context.Context, p poem) (none reprise.None, err error) {
 		for i := range p.Lines {
 			if p.Stumble && reprise.Attempt(ctx).Number == 1 && i == p.Lines/2 {
-				return none, errors.New("stumbled")
+				return none, reprise.NewError("refused", "stumbled")
 			}
 			if err := verses.Write(ctx, p.line(i)); err != nil {
 				return none, err

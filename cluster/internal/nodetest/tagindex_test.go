@@ -73,7 +73,7 @@ func TestIndexFollowsEveryNewRun(t *testing.T) {
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, step, func(context.Context, int) (int, error) {
 				if !repaired.Load() {
-					return 0, errors.New("broken")
+					return 0, reprise.NewError("refused", "broken")
 				}
 				return 0, nil
 			})

@@ -92,7 +92,7 @@ func TestLimiterMetricsFollowTheOwner(t *testing.T) {
 			reprise.Bind(r, reprise.NewOrchestrator[int, int]("payer"), func(o *reprise.Orchestration, in int) (int, error) { return pay.Call(o, in) })
 			reprise.Bind(r, pay, func(ctx context.Context, in int) (int, error) {
 				if reprise.Attempt(ctx).Number == 1 {
-					return 0, reprise.HoldAll(errors.New("too many requests"), 5*time.Second)
+					return 0, reprise.HoldAll(reprise.NewError("refused", "too many requests"), 5*time.Second)
 				}
 				return in, nil
 			})

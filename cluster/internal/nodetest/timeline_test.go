@@ -121,7 +121,7 @@ func TestTimelineOfAbandonedActivity(t *testing.T) {
 func TestReplayOfAbandonedActivity(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = func(r *reprise.Registry, node string) {
-			reprise.Bind(r, job, func(context.Context, string) (string, error) { return "", errors.New("closed") })
+			reprise.Bind(r, job, func(context.Context, string) (string, error) { return "", reprise.NewError("refused", "closed") })
 			reprise.Bind(r, tasks, func(o *reprise.Orchestration, _ int) ([]string, error) {
 				f := job.Start(o, "", reprise.Retry(5, time.Hour))
 				err := o.Sleep(time.Second)

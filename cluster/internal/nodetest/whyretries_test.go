@@ -4,7 +4,6 @@ package nodetest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +24,7 @@ var (
 
 // bindListener binds an orchestrator that listens for an event while it takes the step that its input names.
 func bindListener(r *reprise.Registry, _ string) {
-	declined := errors.New("declined")
+	declined := reprise.NewError("declined", "declined")
 	always := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 20 * time.Second, true }).WithJitter(0)
 	reprise.Bind(r, refuses, func(ctx context.Context, takes time.Duration) (none reprise.None, err error) {
 		if reprise.Attempt(ctx).Number > 2 {

@@ -206,6 +206,11 @@ func Restart(in leader.Instance, f RestartFacts) history.Preview {
 
 func (s *consequences) ofRetry(f leader.Forecast) {
 	a, when := f.Activity, "now"
+	if a.AwaitsRepair() {
+		s.add("Attempt %d of %q begins now. If it keeps failing, it waits again after %d attempts.", a.Attempt, a.Target, history.DefaultAttempts)
+		s.add("An earlier attempt may have had its effect. All attempts have the same idempotency key.")
+		return
+	}
 	if a.State == history.ActivityHeld {
 		s.add("The quarantine of %q ends, and its next attempt runs apart from other suspects. That uses up no attempt.", a.Target)
 		s.add("If the cause is still there, processes end again until it is quarantined again.")

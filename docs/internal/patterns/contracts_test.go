@@ -19,7 +19,7 @@ type (
 	none    = reprise.None
 )
 
-var Charge = reprise.NewActivity[Order, Receipt]("card.charge", reprise.Retry(5, time.Second))
+var Charge = reprise.NewActivity[Order, Receipt]("card.charge")
 
 var (
 	Refund   = reprise.NewActivity[Order, none]("card.refund", reprise.Retry(20, time.Second))

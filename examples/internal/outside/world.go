@@ -32,23 +32,19 @@ func (w World) Post(ctx context.Context, path string, what any) (int, error) {
 	req.Header.Set("User-Agent", w.Node)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return 0, unknown(err)
+		return 0, err
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return 0, unknown(err)
+		return 0, err
 	}
 	if resp.StatusCode >= http.StatusInternalServerError {
-		return 0, unknown(fmt.Errorf("%s: %s: %s", path, resp.Status, bytes.TrimSpace(answer)))
+		return 0, fmt.Errorf("%s: %s: %s", path, resp.Status, bytes.TrimSpace(answer)) // it may have had an effect
 	}
 	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("%s: %s: %s", path, resp.Status, bytes.TrimSpace(answer))
+		return 0, reprise.NewError("refused", fmt.Sprintf("%s: %s: %s", path, resp.Status, bytes.TrimSpace(answer))) // an answer has a code
 	}
 	var number int
 	return number, json.Unmarshal(answer, &number)
 }
-
-// unknown says that the request may have had an effect, although there is no good answer. Then a saga
-// undoes the step.
-func unknown(err error) error { return fmt.Errorf("%w: %w", reprise.ErrOutcomeUnknown, err) }

@@ -39,7 +39,7 @@ func TestDefaultsOfActivities(t *testing.T) {
 
 	// The history of a run that has gone on after failures still fits.
 	code = func(o *reprise.Orchestration, _ int) (any, error) {
-		_, _ = fails.Call(o, "no", reprise.Local())
+		_, _ = fails.Call(o, "gone", reprise.Local())
 		_, _ = fails.Call(o, "no")
 		return double.Call(o, 1)
 	}

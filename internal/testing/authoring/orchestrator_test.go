@@ -59,9 +59,9 @@ func TestChildren(t *testing.T) {
 			return nil, err
 		}, "true"},
 		{"retries", func(o *reprise.Orchestration, n int) (any, error) {
-			_, err := clumsy.Call(o, "always", reprise.Retry(3, time.Minute))
+			_, err := clumsy.Call(o, "gone", reprise.Retry(3, time.Minute))
 			return []any{err.Error(), o.Now().Sub(began).String()}, nil
-		}, `["always","3m0s"]`},
+		}, `["look for it: gone","3m0s"]`},
 		{"no retry of what is not retryable", func(o *reprise.Orchestration, n int) (any, error) {
 			_, err := clumsy.Call(o, "fatal", reprise.Retry(3, time.Minute))
 			return []any{reprise.IsNonRetryable(err), o.Now().Sub(began).String()}, nil

@@ -218,7 +218,7 @@ func (r *run) attempt(t *testing.T, e history.Event) history.Body {
 	}
 	attempts := 1
 	if task.Retry != nil {
-		attempts = task.Retry.MaxAttempts
+		attempts = max(task.Retry.MaxAttempts, 1) // the default retries would never end
 	}
 	for n := 1; ; n++ {
 		ctx := reprise.ContextWithAttempt(context.Background(), reprise.AttemptInfo{Key: fmt.Sprint("key ", e.ID), Fence: reprise.Fence{Epoch: 1, N: uint64(n)}, Number: n})

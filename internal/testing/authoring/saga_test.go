@@ -28,7 +28,7 @@ func booking(fn func(o *reprise.Orchestration, s *reprise.Saga, in string) (int,
 		*log = append(*log, what)
 		switch {
 		case strings.HasSuffix(what, "fail"):
-			return 0, errors.New(what)
+			return 0, reprise.NewError("refused", what)
 		case strings.HasSuffix(what, "late"):
 			return 0, reprise.ErrTimeout
 		case strings.HasSuffix(what, "unknown"):

@@ -27,7 +27,7 @@ func TestACallReturnsWhatHasHappened(t *testing.T) {
 		"no effect":           {calls(Heeding, reprise.NoEffect()), cancels, "Completed 1s", "got:canceled+outcome_unknown", ""},
 		"not begun":           {calls(Unbound), cancels, "Completed 1s", "got:canceled+not_begun", ""},
 		"beyond the grace":    {calls(Deaf), cancels, "Completed 31s", "got:canceled+outcome_unknown a", unknown("deaf")},
-		"timeout":             {calls(Deaf, reprise.Timeout(time.Second)), nil, "Completed 31s", "got:timeout+outcome_unknown a", unknown("deaf")},
+		"timeout":             {calls(Deaf, reprise.Timeout(time.Second), reprise.Retry(1, 0)), nil, "Completed 31s", "got:timeout+outcome_unknown a", unknown("deaf")},
 		"late for its limit":  {limits(Stubborn), nil, "Completed 10s", "a got:", ""},
 		"stopped by a limit":  {limits(Heeding), nil, "Completed 2s", "got:timeout+outcome_unknown", unknown("heeding")},
 		"waits until a limit": {limits(Unbound), nil, "Completed 2s", "got:timeout+not_begun", ""},

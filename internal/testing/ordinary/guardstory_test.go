@@ -49,7 +49,7 @@ func newOutage(r *registry, form string) *outage {
 				return none{}, reprise.NonRetryable(errors.New("unavailable"))
 			}
 			if strings.HasSuffix(in, "?") && !w.repaired.Load() {
-				return none{}, errors.New("busy")
+				return none{}, reprise.NewError("busy", "busy")
 			}
 			w.effects.add(name + ":" + strings.TrimRight(in, "!?"))
 			return none{}, nil

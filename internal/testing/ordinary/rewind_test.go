@@ -73,7 +73,7 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 			return b.failBeside(o, b.ship.Start(o, "late"))
 		}},
 		"timeout behind an own error": {calls: "[parcel]", code: func(b badDay, o *orch) error {
-			if _, err := b.ship.Call(o, "parcel", reprise.Timeout(time.Second)); err != nil {
+			if _, err := b.ship.Call(o, "parcel", reprise.Timeout(time.Second), reprise.Retry(1, 0)); err != nil {
 				return errors.New("not shipped")
 			}
 			return nil

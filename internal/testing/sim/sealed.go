@@ -184,7 +184,7 @@ func (v *vault) work(ctx context.Context, s sealedStep) (int, error) {
 		t.keys = append(t.keys, a.Key)
 	}
 	if v.repairs[s.Order] < s.Repairs || s.Kind == asRetried && !tried {
-		return 0, fmt.Errorf("step %d is broken", s.Place)
+		return 0, reprise.NewError("refused", fmt.Sprintf("step %d is broken", s.Place))
 	}
 	if a.Fence.Compare(t.success) > 0 {
 		t.success, t.repeated = a.Fence, t.settled

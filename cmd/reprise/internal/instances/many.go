@@ -29,7 +29,9 @@ type many struct {
 const manyHelp = `
 
 With an ID, --dry-run says what the command would do. If it is not possible or would change
-nothing, --dry-run says why (exit code 5).
+nothing, --dry-run says why (exit code 5).` + filtersHelp
+
+const filtersHelp = `
 
 With filters instead of an ID, the command changes all orchestrations that fit them and were
 created before the command. --dry-run shows them first. More than 100 need --yes, or their exact number

@@ -17,37 +17,44 @@ import (
 // RetryCommand returns "reprise retry".
 func RetryCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var dryRun bool
+	var m many
 	cmd := &cobra.Command{
-		Use:   "retry ID [TASK]",
+		Use:   "retry ID [TASK] | retry FILTERS",
 		Short: "Let the next attempt of an activity begin now, or try quarantined code again",
-		Long: `Let the next attempt of an activity begin now, and not after its back-off.
+		Long: `Let the next attempt of an activity begin now, and not after its back-off. That also
+wakes an activity that has kept failing for a day, and waits for a repair.
 
 TASK is the activity's number, which "reprise why" shows, and "reprise history" prints
 after #. If the activity is neither in a back-off nor quarantined, the call is refused
 (exit code 5), and the error says what it does instead.
 
 Without TASK, it tries an orchestration or an entity again that is quarantined because its code
-may end the process. If the cause is still there, that ends a process again.`,
-		Example: "  reprise retry order-42 3",
-		Args:    taskOrHeld(func(history.InstanceID) bool { return true }),
+may end the process. If the cause is still there, that ends a process again.
+
+The filters must include --waits-for activity:NAME.`,
+		Example: `  reprise retry order-42 3
+  reprise retry --waits-for activity:card.charge`,
+		Args: m.orID(taskOrHeld(func(history.InstanceID) bool { return true }), cli.NoArguments),
 	}
 	t.Flags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would happen")
+	m.flags(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if len(args) == 0 {
+			return m.change(ctx, p, c, &t, client.Change{Action: history.RetryNow})
+		}
 		task, err := taskOf(args)
 		if err != nil {
 			return err
 		}
 		id := history.InstanceID(args[0])
-		if !dryRun && task == history.NoID {
+		if !m.dryRun && task == history.NoID {
 			err := c.RetryHeld(ctx, id)
 			if errors.Is(err, client.ErrStale) && !id.IsEntity() {
 				return cli.Usage(`give the number of an activity, which "reprise why" shows as its task; the orchestrator of %q itself is not quarantined`, id)
 			}
 			return err
 		}
-		if !dryRun {
+		if !m.dryRun {
 			return c.RetryNow(ctx, id, task)
 		}
 		preview, err := c.PreviewRetry(ctx, id, task)
@@ -62,9 +69,10 @@ may end the process. If the cause is still there, that ends a process again.`,
 // ResolveCommand returns "reprise resolve".
 func ResolveCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
+	var m many
 	var message string
 	cmd := &cobra.Command{
-		Use:   "resolve ID TASK (--result JSON | --failure TEXT)",
+		Use:   "resolve (ID TASK | FILTERS) (--result JSON | --failure TEXT)",
 		Short: "Give an activity a result or a failure by hand",
 		Long: `Give a pending activity a result or a failure by hand, as if its function had returned it.
 
@@ -75,33 +83,45 @@ activity has ended.
 
 With the ID of an entity and no TASK, it does the same with the next operation of an
 entity that is quarantined because its code may end the process, or that waits because
-no code runs the operation, as after a typo. The state stays as it is.`,
+no code runs the operation, as after a typo. The state stays as it is.
+
+The filters must include --waits-for activity:NAME. They resolve only the activities with
+this name that have failed, and wait for their next attempt or for a repair.`,
 		Example: `  reprise resolve order-42 3 --result '{"Text":"paid by transfer"}'
-  reprise resolve order-42 3 --failure "the bank has closed the account"`,
-		Args: taskOrHeld(history.InstanceID.IsEntity),
+  reprise resolve order-42 3 --failure "the bank has closed the account"
+  reprise resolve --waits-for activity:mail.send --result null`,
+		Args: m.orID(taskOrHeld(history.InstanceID.IsEntity), cli.NoArguments),
 	}
 	t.Flags(cmd)
 	result := p.InputFlag(cmd, "result", "what the activity returns; null for nothing")
 	cmd.Flags().StringVar(&message, "failure", "", "`text` of the error with which the activity fails")
+	help := cmd.Long
+	m.flags(cmd) // it leaves the flag --failure as it is
+	cmd.Long = help + filtersHelp
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		id := history.InstanceID(args[0])
-		task, err := taskOf(args)
-		if err != nil {
-			return err
-		}
 		failed := cmd.Flags().Changed("failure")
-		if failed == cmd.Flags().Changed("result") {
+		switch {
+		case failed == cmd.Flags().Changed("result"):
 			return cli.Usage("resolve needs either --result or --failure")
-		}
-		if failed {
-			if message == "" {
-				return cli.Usage("--failure is empty; it has to say what went wrong")
-			}
-			return c.ResolveFailed(ctx, id, task, &history.Failure{Type: "error", Message: message})
+		case failed && message == "":
+			return cli.Usage("--failure is empty; it has to say what went wrong")
 		}
 		payload, err := result()
 		if err != nil {
 			return err
+		}
+		if len(args) == 0 {
+			return m.change(ctx, p, c, &t, client.Change{Action: history.Resolve, Data: payload, Reason: message})
+		}
+		id := history.InstanceID(args[0])
+		task, err := taskOf(args)
+		switch {
+		case err != nil:
+			return err
+		case m.dryRun:
+			return cli.Usage(`resolve has a dry run only with filters; "reprise why %s" shows what the activity does`, id)
+		case failed:
+			return c.ResolveFailed(ctx, id, task, &history.Failure{Type: "error", Message: message})
 		}
 		return c.Resolve(ctx, id, task, payload)
 	})

@@ -1,0 +1,95 @@
+package reprise
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// The error of an activity is the answer of its service only if it says so. All else is trouble: the attempt may have
+// acted, and another one may succeed.
+
+// classified returns the failure f of the activity's error, with the mark of trouble unless that is an answer.
+func (a *activity) classified(f *history.Failure, err error) *history.Failure {
+	if f.NonRetriable || f.Type == history.FailureNoKey || isOurs(a.name) {
+		return f
+	}
+	final := false
+	_ = inspect(err, func() { // if a method of err panics, f says so, and that is trouble
+		payload, ok := errors.AsType[*PayloadError](err)
+		final = ok && (payload.What == "input of "+a.what || payload.What == "output of "+a.what) || isAnswer(err)
+	})
+	if final {
+		return f
+	}
+	return f.AsTrouble()
+}
+
+// isOurs reports whether an activity belongs to Reprise. Those have their own retries and limits.
+func isOurs(activity string) bool {
+	return strings.HasPrefix(activity, "reprise.") && activity != OtherActivities
+}
+
+// isAnswer reports whether err, or an error that it wraps, has one of the user's codes.
+func isAnswer(err error) bool {
+	switch e := codecs.Original(err).(type) {
+	case nil:
+		return false
+	case *RemoteError: // the types are not known any more, but the mark tells of foreign codes
+		return !e.failure.HasTrouble() && slices.ContainsFunc(slices.Collect(e.failure.All()), func(f *history.Failure) bool { return isUsersCode(f.Code) })
+	case *Error:
+		return isUsersCode(e.ErrorCode())
+	case CodedError:
+		if isUsersCode(e.ErrorCode()) && !isForeign(e) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(guard.Unwrap(err), isAnswer)
+}
+
+func isUsersCode(code string) bool {
+	return code != "" && !strings.HasPrefix(code, "reprise.") && standardErrors[code] == nil
+}
+
+// isForeign reports whether an error has the method of [CodedError] only by chance. Libraries put the code that a server
+// has sent into a field. Only those of AWS also have a type for each code.
+func isForeign(e CodedError) (foreign bool) {
+	if _, ofAWS := e.(interface{ ErrorMessage() string }); ofAWS {
+		return true
+	}
+	defer func() { foreign = recover() != nil || foreign }() // its code needs a field that is nil in a zero value
+	zero, _ := zeroCoded(reflect.TypeOf(e))
+	return zero.Interface().(CodedError).ErrorCode() != e.ErrorCode()
+}
+
+// retriesLocalTrouble makes the orchestration itself follow [history.DefaultRetry].
+func (a *attempts) retriesLocalTrouble(attempt int, f *history.Failure, err error) (backOff, bool) {
+	if !f.IsTrouble() || !a.o.h.Corrected(patches.RetriesLocalTrouble) {
+		return backOff{}, false
+	}
+	return Retries{policy: history.DefaultRetry}.inCode(a.o)(attempt, f, err)
+}
+
+// awaitRepair is the wait of a local activity that has used up its attempts.
+func (a *attempts) awaitRepair() {
+	ended := func(p *engine.Promise) {
+		switch {
+		case p.Failure == nil: // an operator has resolved it
+			a.succeed(p.Result)
+		case p.Failure.Type == history.FailureRepaired:
+			a.attempt()
+		default:
+			a.fail(a.finalError(p.Failure, a.o.errorOf(p.Failure)))
+		}
+	}
+	task := &history.TaskScheduled{Name: a.about.Name, Retry: history.AwaitRepair}
+	a.o.h.Unlist(task) // the attempts may have acted, and not this task
+	a.future.decide(func() { a.current = a.o.h.Schedule(task, ended) })
+}
