@@ -52,6 +52,9 @@ type Codec interface {
 }
 
 // JSON is the default [Codec]. It is encoding/json, and also decodes protobuf messages with a oneof, at any depth.
+//
+// With it, Reprise refuses a value that would lose an unexported field, or text that is not UTF-8. A number in an any is
+// a [json.Number] if a float64 would have other digits, and a time has a fixed offset instead of the host's zone.
 var JSON Codec = jsonCodec{}
 
 type jsonCodec struct{}
@@ -118,11 +121,14 @@ func overPayloads[By any](c Codec, what string, check *fieldCheck, newInput func
 			c = from.payloads()
 		}
 		in := newInput()
-		err := decodePayload(c, inputName, input, in)
-		if err == nil && check != nil {
-			if _, err = check.loss(input, valueAt(in), ruleFor(by)); err != nil {
-				codecs.Of(c).Park("read the input", errors.Unwrap(err))
-			}
+		var err error
+		switch by := any(by).(type) {
+		case *OrchestrationCall:
+			err = by.readInput(inputName, input, in, check)
+		case screened:
+			err = decodePayload(c, inputName, input, in)
+		default:
+			err = decodeWhole(c, inputName, input, in, check)
 		}
 		if err != nil {
 			return nil, NonRetryable(err)
@@ -132,6 +138,9 @@ func overPayloads[By any](c Codec, what string, check *fieldCheck, newInput func
 			return nil, err
 		}
 		output, err := EncodePayload(c, outputName, out)
+		if _, ends := any(by).(*OrchestrationCall); ends && err != nil && !errors.Is(err, ErrTooLarge) {
+			parkAtNewValue(c, outputName, errors.Unwrap(err))
+		}
 		return output, NonRetryable(err)
 	}
 }
@@ -158,6 +167,9 @@ func encodePayload(s codecs.Scope, what string, v any) (history.Payload, error) 
 		}
 		if err == nil {
 			data, err = s.EncodeNamed(what, complete)
+		}
+		if err == nil {
+			err = checkEncoded(s, what, v, data)
 		}
 		if err != nil {
 			return nil, &PayloadError{what, fmt.Errorf("encode %T: %w", v, err)}
@@ -204,10 +216,15 @@ func decodePayload(c Codec, what string, p history.Payload, into any) error {
 		}
 	default:
 		if err := decodeValue(codecs.Of(c), what, p, v); err != nil {
-			return &PayloadError{what, fmt.Errorf("decode %T: %w", reflect.Zero(reflect.TypeOf(v).Elem()).Interface(), err)}
+			return decodeError(what, v, err)
 		}
+		makeExact(codecs.Of(c), p, v)
 	}
 	return nil
+}
+
+func decodeError(what string, into any, err error) error {
+	return &PayloadError{what, fmt.Errorf("decode %T: %w", reflect.Zero(reflect.TypeOf(into).Elem()).Interface(), err)}
 }
 
 // hiddenError says that a type has only unexported fields, so that JSON would silently store

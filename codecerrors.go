@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/internal/fields"
 )
 
 // ErrTransient is in each error that [Transient] has marked.
@@ -28,14 +27,15 @@ var ErrTransient = NewError(codecs.TransientCode, "transient error")
 //
 // A call of the codec is made up to three times. If it still fails:
 //
-//   - An orchestration waits after a transient error, and otherwise gets a *[PayloadError]. On replay, it waits after
+//   - An orchestration waits after a transient error, and after any error for its input, its output or a result. After
+//     another error, it skips a message, and gets a *[PayloadError] for a value that it sends. On replay, it waits after
 //     any error that the first run did not have. A turn that waits records nothing, so its local activities run again,
 //     except those that use their key or are steps of a saga.
 //   - An activity whose input has a transient error waits, and goes to a random node or Go worker each time. That uses
 //     up no attempt, even with [AtMostOnce]. After another error, the retry policy applies, for at most five attempts.
 //   - An attempt whose output has a transient error keeps the output and its slot, and sends heartbeats. Its timeouts
-//     still apply, and it is lost if its process ends. After another error, it waits 750 ms, and then fails without a
-//     retry. While a local activity waits with its output, "reprise why" shows a busy orchestrator, and the log has the
+//     still apply, and it is lost if its process ends. After another error, it waits 750 ms, and then the output is
+//     lost. While a local activity waits with its output, "reprise why" shows a busy orchestrator, and the log has the
 //     error.
 //   - Heartbeat, Progress, Stream.Write, outbox.Once and a client that gets a result wait after a transient error, until
 //     their context ends. After another error, they fail.
@@ -116,13 +116,9 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 	check := newFieldCheck(r, fn.in, inputName)
 	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
 		in := fn.newInput()
-		err := decodePayload(r.codec, inputName, input, in)
-		if err == nil && check != nil {
-			_, err = check.loss(input, valueAt(in), fields.NonEmpty)
-		}
-		switch {
+		switch err := decodeWhole(r.codec, inputName, input, in, check); {
 		case err == nil:
-		case codecs.IsTransient(err), dropsField(err):
+		case codecs.IsTransient(err), dropsField(err), (!custom || input == nil) && !belongsToReprise(inputName):
 			return nil, unreadInput{err}
 		case custom && AttemptWithoutKey(ctx).Number < inputAttempts:
 			return nil, err
@@ -143,7 +139,7 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 // failureOfAttempt is [FailureOf] for the error of an activity.
 func failureOfAttempt(ctx context.Context, c Codec, err error) *history.Failure {
 	if unread, ok := errors.AsType[unreadInput](err); ok {
-		reason := codecs.NewError(c, "read the input", errors.Unwrap(unread.error)).Reason
+		reason := codecs.NewError(c, "read the input", blameType(c, errors.Unwrap(unread.error))).Reason
 		return &history.Failure{Type: history.FailureNoKey, Code: codecs.TransientCode, Message: reason}
 	}
 	return FailureOf(inAttempt(ctx, c), err)

@@ -49,6 +49,9 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 		return e.refuseLoss()
 	}
 	state, err := r.code.encode(e.value)
+	if errors.Is(err, fields.ErrLostField) { // the type is wrong, and not the operation
+		e.unfit = history.UnfitState
+	}
 	if err != nil || e.state != nil && bytes.Equal(state, e.state) {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 // fieldCheck looks for the fields that a type drops. A nil one finds none.
 type fieldCheck struct {
 	codec    Codec
+	plan     *fields.Plan
 	declared *fields.Declared
 	what     string   // names the value in errors
 	only     []string // the paths of the fields that count; nil: all do
@@ -28,15 +29,11 @@ func newFieldCheck(r *Registry, t reflect.Type, what string) *fieldCheck {
 	if t == reflect.TypeFor[Outcome]() || !fields.In(t) { // leaders write an Outcome
 		return nil
 	}
-	return &fieldCheck{codec: r.codec, declared: fields.Declare(t, isCustom(r.codec)), what: what}
+	return fieldCheckOf(r.codec, t, what)
 }
 
-// ruleFor says how the input of a call is checked.
-func ruleFor(call any) fields.Rule {
-	if run, ok := call.(*OrchestrationCall); ok && run.h.Quiet() {
-		return fields.OnReplay
-	}
-	return fields.NonEmpty
+func fieldCheckOf(c Codec, t reflect.Type, what string) *fieldCheck {
+	return &fieldCheck{codec: c, plan: fields.PlanOf(t), declared: fields.Declare(t, isCustom(c)), what: what}
 }
 
 // loss returns a *[PayloadError] if value lacks a field of the payload from which it was decoded, or if the codec has a
@@ -45,6 +42,14 @@ func (c *fieldCheck) loss(stored history.Payload, value any, rule fields.Rule) (
 	if c == nil || len(stored) == 0 {
 		return false, nil
 	}
+	if _, none := value.(None); !none && !isCustom(c.codec) && !c.plan.Scan(plainOf(c.codec, stored)).MayDrop {
+		return false, nil
+	}
+	return c.lossInTrip(stored, value, rule)
+}
+
+// lossInTrip is the slow part of [fieldCheck.loss]. It works with any codec.
+func (c *fieldCheck) lossInTrip(stored history.Payload, value any, rule fields.Rule) (renamed bool, _ error) {
 	trip, err := roundTrip(c.codec, c.what, stored, value)
 	if c.only != nil {
 		trip = trip.Only(c.only)
@@ -53,7 +58,7 @@ func (c *fieldCheck) loss(stored history.Payload, value any, rule fields.Rule) (
 	if !lost {
 		return false, err
 	}
-	why := reason.UnknownField.With(strings.ToValidUTF8(history.Shorten(field, maxFieldBytes), "?"))
+	why := unknownField(field)
 	return trip.AddsField(), &PayloadError{c.what, why.Mark(errors.New(why.Text()))}
 }
 
@@ -64,7 +69,7 @@ func roundTrip(c Codec, what string, stored history.Payload, value any) (trip fi
 		stored = keys.OpenIfPossible(stored)
 	}
 	err := recovered(func() error { // the codec may panic for other types than the value's
-		again, err := EncodePayload(codec, what, value)
+		again, err := EncodePayload(codecs.Unseen(codec), what, value)
 		if err != nil || bytes.Equal(again, stored) {
 			return err
 		}
@@ -81,8 +86,10 @@ func roundTrip(c Codec, what string, stored history.Payload, value any) (trip fi
 	return trip, nil
 }
 
-// maxFieldBytes bounds the name of a field in an error.
-const maxFieldBytes = 64
+func unknownField(name string) reason.Reason {
+	const maxBytes = 64
+	return reason.UnknownField.With(strings.ToValidUTF8(history.Shorten(name, maxBytes), "?"))
+}
 
 // dropsField reports whether an error is from [fieldCheck.loss], and not transient.
 func dropsField(err error) bool { return codecs.ReasonOf(err).Code == reason.UnknownField }

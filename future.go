@@ -3,7 +3,6 @@ package reprise
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -113,15 +112,10 @@ func valueOf[T any](f *future, err error) (T, error) {
 }
 
 func (f *future) decode(into any) error {
-	if f.needsData && lacksData(f.o.codec, f.result, reflect.TypeOf(into).Elem()) {
-		return &PayloadError{"data of " + f.what, errNoData}
-	}
-	value := "output of "
 	if f.data {
-		value = "data of "
-		f.o.parkAtLoss(f.what, f.result, reflect.TypeOf(into).Elem())
+		return f.readMessage("data of "+f.what, into)
 	}
-	return decodePayload(f.o.codec, value+f.what, f.result, into)
+	return f.readResult(into)
 }
 
 // Awaitable is a future of any type, for [Race] and [First].
@@ -154,8 +148,10 @@ type future struct {
 	isMessage bool
 	// data is true if the value is the data of an event.
 	data bool
-	// needsData is that of [Event.RequireData].
-	needsData bool
+	// excused is true once a replay has gone on with a result that does not fit.
+	excused bool
+	// fitting is the message that its filter has decoded last, until the code gets it.
+	fitting *decoded
 	// begun is true if a decision was made, so that the work may have been done.
 	begun bool
 	// allOrNothing is true for a step of a saga that has no effect if it reports a failure.

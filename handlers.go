@@ -61,9 +61,12 @@ func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) 
 	o.validators.set(name, o.owner().scope, check)
 }
 
-func (o *Orchestration) handleUpdates(name, what string, out reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
+func (o *Orchestration) handleUpdates(name, what string, in, out reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
 	o = o.owner()
 	handle := func(asked *engine.Update) {
+		if o.refusesMisfit(asked, what, in) {
+			return
+		}
 		b := o.newBranch(nil)
 		o.accept(b, duty{message: what, update: true})
 		o.runBranch(b, func() {

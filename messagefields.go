@@ -1,18 +1,106 @@
 package reprise
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/fields"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
-// Code does not drop a field of an event or an update that another release declares. Nodes know
-// the releases, and name those fields with each turn.
+// An event or an update that does not [fit] goes back to its sender, or is skipped, and the history says so. But code does
+// not drop a field that another release declares: then the run waits for that. Nodes know the releases, and name those
+// fields with each turn.
+
+// decoded is a message with a pointer to its value.
+type decoded struct {
+	data  history.Payload
+	value any
+}
+
+// screened is the caller of a handler whose input [Orchestration.refusesMisfit] has seen.
+type screened struct{}
+
+// tryMessage decodes a message as a t, unseen by the code. what names the value in errors.
+func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.Type) (value any, err error) {
+	c := codecs.Unseen(o.codec)
+	value = reflect.New(t).Interface()
+	err = decodeError(what, value, errCodecExits)
+	guard.Run(func() { err = decodeWhole(c, what, data, value, nil) }, func(v any) {
+		err = decodeError(what, value, errors.New("panic: "+guard.Text(v)))
+	})
+	if codecs.IsTransient(err) {
+		c.ParkLater("decode the "+what, errors.Unwrap(err))
+	}
+	return value, err
+}
+
+var errCodecExits = errors.New("the codec called runtime.Goexit")
+
+// skipMisfits makes the future of a message skip what does not fit a t. part begins the name of the value in errors.
+func (f *future) skipMisfits(part string, t reflect.Type) {
+	o, cancel := f.o, f.cancel
+	o.h.SetFilter(f.arrival, engine.Filter{
+		Check: func(data history.Payload) *history.Failure {
+			if t == reflect.TypeFor[None]() || t == reflect.TypeFor[Raw]() {
+				return nil
+			}
+			value, err := o.tryMessage(part+f.what, data, t)
+			switch {
+			case err == nil && o.h.HasWholeValues() && !isCustom(o.codec): // the log must see the calls of another codec
+				f.fitting = &decoded{data, value}
+			case dropsField(err) && o.messageLoss(f.what, data, t, fields.NonNull) != nil:
+				return nil // the run waits for the release that knows the field
+			}
+			return FailureOf(o.codec, err)
+		},
+		Reopen: func() bool {
+			if f.queued || o.scope.err != nil {
+				return false
+			}
+			f.done, f.result, f.value, f.cancel = false, nil, nil, cancel
+			return true
+		},
+	})
+}
+
+// readMessage decodes the message that the code has taken. If that does not fit, either a release has changed its type,
+// or the history is from a time when the code got such messages.
+func (f *future) readMessage(what string, into any) error {
+	o, target := f.o, reflect.ValueOf(into).Elem()
+	o.parkAtLoss(f.what, f.result, target.Type())
+	if d := f.fitting; d != nil && bytes.Equal(d.data, f.result) {
+		f.fitting = nil
+		target.Set(reflect.ValueOf(d.value).Elem())
+		return nil
+	}
+	if !o.h.HasWholeValues() || !o.h.MayDecide() {
+		return decodePayload(o.codec, what, f.result, into)
+	}
+	o.parkAt(what, decodeWhole(o.codec, what, f.result, into, nil))
+	return nil
+}
+
+// refusesMisfit is called before the handler of an update. It reports whether it has refused the update.
+func (o *Orchestration) refusesMisfit(u *engine.Update, what string, t reflect.Type) bool {
+	o.parkAtLoss(what, u.Input, t)
+	if o.hasOldRules() || o.h.Quiet() && !o.h.HasWholeValues() {
+		return false
+	}
+	_, err := o.tryMessage("input of "+what, u.Input, t)
+	if err != nil && o.h.Quiet() {
+		o.parkAt("input of "+what, err)
+	} else if err != nil {
+		o.h.RefuseUpdate(u, FailureOf(o.codec, NonRetryable(err)))
+	}
+	return err != nil
+}
 
 // declaredMessages belongs to the process, because no registry hears of a message before a run waits for it.
 var declaredMessages fields.Catalog
@@ -28,7 +116,7 @@ func declareMessage(kind, name string, t reflect.Type) (what string) {
 func messageKey(what string) string { return strings.ToLower(what) }
 
 // messageLoss is [fieldCheck.loss] for a message that the code reads as a t.
-func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect.Type) error {
+func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect.Type, rule fields.Rule) error {
 	all := o.h.CodecLog().NewFields
 	if all == nil || o.hasOldRules() {
 		return nil
@@ -43,7 +131,7 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 	value := reflect.New(t).Interface()
 	err := recovered(func() error { return decodePayload(check.codec, what, data, value) })
 	if err == nil {
-		_, err = check.loss(data, valueAt(value), fields.NonEmpty)
+		_, err = check.loss(data, valueAt(value), rule)
 	} else if !codecs.IsTransient(err) {
 		return nil // the code gets that error when it decodes the message
 	}
@@ -52,7 +140,7 @@ func (o *Orchestration) messageLoss(what string, data history.Payload, t reflect
 
 // parkAtLoss does not return if the orchestrator would drop a field of a message.
 func (o *Orchestration) parkAtLoss(what string, data history.Payload, t reflect.Type) {
-	if err := o.messageLoss(what, data, t); err != nil {
+	if err := o.messageLoss(what, data, t, fields.NonEmpty); err != nil {
 		codecs.Of(o.codec).Park("read the "+what, err)
 	}
 }
@@ -64,7 +152,7 @@ func (u update) refuseLoss(o *Orchestration, t reflect.Type) {
 		return
 	}
 	o.h.ScreenUpdates(u.name, func(input history.Payload) (history.Payload, *history.Failure) {
-		err := o.messageLoss(u.what(), input, t)
+		err := o.messageLoss(u.what(), input, t, fields.NonEmpty)
 		if !dropsField(err) {
 			return nil, nil
 		}

@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -9,57 +8,28 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Event declares an external event: its name and the type of its data. The name is
 // case-insensitive.
+//
+// A wait skips an event that does not fit T, and goes on; its timeout keeps running. Such data have another type, or an
+// unknown field beside a missing one. An event without data fits only [None], a pointer or an interface. To refuse more,
+// give T a method UnmarshalJSON. An event is also skipped if the codec fails on it three times, unless the error is
+// [Transient] or a key is missing.
+//
+// A skipped event never comes back. The history has all of them, and the status the newest five.
 type Event[T any] struct{ plain event }
 
 type event struct {
 	name string
 	what string // names it in errors
-	skip bool
-
-	needsData bool
 }
 
 // NewEvent declares an event. Do that in a variable of a package, so that other releases learn of its fields. A run
 // then waits instead of dropping one of them.
 func NewEvent[T any](name string) Event[T] {
 	return Event[T]{event{name: name, what: declareMessage("event", name, reflect.TypeFor[T]())}}
-}
-
-// SkipInvalid returns the event for waits that skip data that cannot be decoded as a T. Such a wait
-// goes on until valid data arrive, and its timeout keeps running. Use it for events from outside your
-// program:
-//
-//	var Approved = reprise.NewEvent[bool]("approved").SkipInvalid()
-//
-// Without it, the wait returns a *[PayloadError]. The status of the instance shows the newest skipped
-// events. You may add SkipInvalid while instances run. Do not remove it while instances run that have
-// skipped an event.
-//
-// An event is also skipped if the codec fails on it three times, unless the error is [Transient] or a key is missing.
-// A skipped event never comes back. The history has all of them, and the status the newest five.
-func (e Event[T]) SkipInvalid() Event[T] {
-	e.plain.skip = true
-	return e
-}
-
-// RequireData returns the event for waits that treat an event without data as invalid. They return a
-// *[PayloadError], or skip it with [Event.SkipInvalid]. Without RequireData, they return the zero value.
-// In JSON, null is no data either, unless T is a slice or a map. It has no effect if T is [None].
-//
-// Together with SkipInvalid, you may add it while instances run: events that they have taken stay valid.
-//
-// To refuse data with missing fields, give T a method UnmarshalJSON.
-func (e Event[T]) RequireData() Event[T] {
-	_, none := any(new(T)).(*None)
-	e.plain.needsData = !none
-	return e
 }
 
 // Name returns the name.
@@ -74,7 +44,7 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 
 func (e event) receive(o *Orchestration, dataType reflect.Type) *future {
 	f := o.newMessage(e.what)
-	f.data, f.needsData = true, e.needsData && !e.skip // what a filter has let pass stays valid
+	f.data = true
 	if err := history.ValidateEventName(e.name); err != nil {
 		f.settle(nil, fmt.Errorf("wait for an event: %w", err))
 	}
@@ -83,23 +53,9 @@ func (e event) receive(o *Orchestration, dataType reflect.Type) *future {
 	}
 	f.expect(e.name, func() {
 		f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
-		if e.skip {
-			skipInvalid(f, dataType, "data of "+f.what, e.needsData)
-		}
+		f.skipMisfits("data of ", dataType)
 	})
 	return f
-}
-
-var errNoData = errors.New("the event has no data")
-
-// lacksData is the test of [Event.RequireData]. An empty slice or map of Go may be encoded as null.
-func lacksData(c Codec, data history.Payload, t reflect.Type) bool {
-	if isCustom(c) {
-		return data == nil
-	}
-	keys, _ := envelope.Split(c)
-	plain, kind := keys.OpenIfPossible(data), t.Kind()
-	return len(plain) == 0 || string(bytes.TrimSpace(plain)) == "null" && kind != reflect.Slice && kind != reflect.Map
 }
 
 // TryReceive takes the next event of this name if there is one. It never waits for an event, and no
@@ -136,31 +92,6 @@ func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
 	}
 	data, err = next.outcome()
 	return data, true, err
-}
-
-// skipInvalid makes the future of an event or an update skip what cannot be decoded as a t. what names
-// the value in errors.
-func skipInvalid(f *future, t reflect.Type, what string, needsData bool) {
-	cancel := f.cancel
-	f.o.h.SetFilter(f.arrival, engine.Filter{
-		Check: func(input history.Payload) *history.Failure {
-			if needsData && lacksData(f.o.codec, input, t) {
-				return FailureOf(f.o.codec, &PayloadError{what, errNoData})
-			}
-			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})
-			guard.Run(func() { err = decodePayload(codecs.Unseen(f.o.codec), what, input, reflect.New(t).Interface()) }, func(v any) {
-				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", reflect.Zero(t).Interface(), guard.Text(v))}
-			})
-			return FailureOf(f.o.codec, err)
-		},
-		Reopen: func() bool {
-			if f.queued || f.o.scope.err != nil {
-				return false
-			}
-			f.done, f.result, f.value, f.cancel = false, nil, nil, cancel
-			return true
-		},
-	})
 }
 
 // Await waits for the next event of this name; see [Event.Receive].
@@ -222,45 +153,36 @@ func (q Query[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
 		panic(misuse("a query needs a name and a handler"))
 	}
 	what := fmt.Sprintf("query %q", q.name)
-	o.h.HandleQuery(q.name, payloadHandler(o.codec, what, fn))
+	o.h.HandleQuery(q.name, payloadHandler(o.codec, what, nil, fn))
 }
 
-// payloadHandler returns a handler of queries or updates that takes and returns payloads. It is not inlined, like [NoOutput].
+// payloadHandler returns a handler of queries or updates that takes and returns payloads. by is nil or [screened].
+// It is not inlined, like [NoOutput].
 //
 //go:noinline
-func payloadHandler[In, Out any](c Codec, what string, fn func(In) (Out, error)) func(history.Payload) (history.Payload, *history.Failure) {
-	return plainHandler(c, what, func() any { return new(In) }, func(_ struct{}, in any) (any, error) { return fn(*in.(*In)) })
+func payloadHandler[In, Out any](c Codec, what string, by any, fn func(In) (Out, error)) func(history.Payload) (history.Payload, *history.Failure) {
+	return plainHandler(c, what, by, func() any { return new(In) }, func(_, in any) (any, error) { return fn(*in.(*In)) })
 }
 
-func plainHandler(c Codec, what string, newInput func() any, fn func(struct{}, any) (any, error)) func(history.Payload) (history.Payload, *history.Failure) {
+func plainHandler(c Codec, what string, by any, newInput func() any, fn func(any, any) (any, error)) func(history.Payload) (history.Payload, *history.Failure) {
 	answer := overPayloads(c, what, nil, newInput, fn)
 	return func(input history.Payload) (history.Payload, *history.Failure) {
-		output, err := answer(struct{}{}, input)
+		output, err := answer(by, input)
 		return output, FailureOf(c, err)
 	}
 }
 
 // Update declares an update: a request to a running orchestration, which changes it and
-// gets a reply.
+// gets a reply. If its input does not fit, as for an [Event], the code does not see it, and the caller gets a
+// *[PayloadError].
 type Update[In, Out any] struct{ plain update }
 
-type update struct {
-	name string
-	skip bool
-}
+type update struct{ name string }
 
 // NewUpdate declares an update. A run refuses one of which it would drop a field; see [NewEvent].
 func NewUpdate[In, Out any](name string) Update[In, Out] {
 	declareMessage("update", name, reflect.TypeFor[In]())
 	return Update[In, Out]{update{name: name}}
-}
-
-// SkipInvalid returns the update for waits of [Update.Receive] that skip an input that cannot be
-// decoded; see [Event.SkipInvalid]. The caller of such an update gets a *[PayloadError] in any case.
-// [Update.Handle] and [Update.Check] never see such an input.
-func (u Update[In, Out]) SkipInvalid() Update[In, Out] {
-	u.plain.skip = true
-	return u
 }
 
 // Name returns the name.
@@ -280,7 +202,7 @@ func (u update) what() string {
 // Updates are refused until [Update.Check], [Update.Handle] or [Update.Receive] is called
 // for their name. So call one of them before the orchestrator waits for the first time.
 func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
-	o.checkUpdates(u.plain.name, payloadHandler(o.codec, u.plain.what(), func(in In) (None, error) { return None{}, check(in) }))
+	o.checkUpdates(u.plain.name, payloadHandler(o.codec, u.plain.what(), nil, func(in In) (None, error) { return None{}, check(in) }))
 	u.plain.refuseLoss(o, reflect.TypeFor[In]())
 }
 
@@ -297,15 +219,11 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 //
 // The handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), fn))
+	u.plain.handle(o, reflect.TypeFor[In](), reflect.TypeFor[Out](), payloadHandler(o.codec, u.plain.what(), screened{}, fn))
 }
 
 func (u update) handle(o *Orchestration, inType, outType reflect.Type, fn func(history.Payload) (history.Payload, *history.Failure)) {
-	what := u.what()
-	o.handleUpdates(u.name, what, outType, func(input history.Payload) (history.Payload, *history.Failure) {
-		o.parkAtLoss(what, input, inType)
-		return fn(input)
-	})
+	o.handleUpdates(u.name, u.what(), inType, outType, fn)
 	u.refuseLoss(o, inType)
 }
 
@@ -331,9 +249,7 @@ func (u update) receive(o *Orchestration, inType reflect.Type) *future {
 			f.value = p.Update()
 			f.settle(p.Result, nil)
 		})
-		if u.skip {
-			skipInvalid(f, inType, "input of "+f.what, false)
-		}
+		f.skipMisfits("input of ", inType)
 	})
 	return f
 }
@@ -362,10 +278,10 @@ func (a Asked[In, Out]) Reply(out Out, err error) {
 
 // fromUpdate implements received.
 func (Asked[In, Out]) fromUpdate(f *future) (any, error) {
-	f.o.parkAtLoss(f.what, f.result, reflect.TypeFor[In]())
-	in, err := DecodePayload[In](f.o.codec, "input of "+f.what, f.result)
-	a := Asked[In, Out]{In: in, o: f.o, what: f.what, update: f.value}
+	a := Asked[In, Out]{o: f.o, what: f.what, update: f.value}
+	err := f.readMessage("input of "+f.what, &a.In)
 	if err != nil {
+		a.In = *new(In)
 		a.Reply(*new(Out), err)
 	}
 	return a, err

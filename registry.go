@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/schedule"
@@ -139,8 +140,8 @@ type Descriptor[F any] interface {
 // Other mistakes are errors that [Registry.Err] returns: a nil function, a name that is
 // bound already, an invalid name or version, and types that the codec cannot encode.
 //
-// With [JSON], a type must have an exported field, or a method MarshalJSON or MarshalText. That includes the states
-// of entities.
+// With [JSON], a type is refused if its values cannot survive: it has only unexported fields, or a method MarshalJSON or
+// MarshalText but none to decode, or fields that hide each other. That includes the states of entities.
 func Bind[F any](r *Registry, d Descriptor[F], fn F) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -299,6 +300,8 @@ func encodable(r *Registry, t reflect.Type) error {
 		return unsupported
 	case errors.As(err, &hidden):
 		return hidden
+	case isCustom(r.codec):
+		return nil
 	}
-	return nil
+	return fields.PlanOf(t).Problem()
 }

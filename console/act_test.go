@@ -43,7 +43,7 @@ func TestDialogOfAJobSaysWhatIsLost(t *testing.T) {
 
 func TestDialogOfAChangedSchedule(t *testing.T) {
 	withSite(t, func(s *site) {
-		spec := schedule.Spec{Name: "s", Cron: "0 2 * * *", Overlap: schedule.Cancel, Target: schedule.Target{Orchestration: order.Name()}}
+		spec := schedule.Spec{Name: "s", Cron: "0 2 * * *", Overlap: schedule.Cancel, Target: schedule.Target{Orchestration: order.Name(), Input: []byte(`""`)}}
 		s.must(s.client.Schedules().Create(s.t.Context(), spec))
 		trigger, backfill := s.dialog("schedule=s&action=trigger", ""), s.dialog("schedule=s&action=backfill&from=3d&to=1d", "")
 		s.confirm(trigger, "")

@@ -4,6 +4,7 @@ package console_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"html"
 	"net/http"
@@ -72,7 +73,11 @@ func withSite(t *testing.T, test func(*site)) {
 			case "parent":
 				return order.Call(o, "fail")
 			}
-			return goOn.Await(o)
+			said, err := goOn.Await(o)
+			if said == "fails" {
+				return "", errors.New(said)
+			}
+			return said, err
 		})
 		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()
 		mux.Handle("/admin/flows/", console.New(c))
@@ -155,7 +160,7 @@ func (s *site) crawl() map[string]bool {
 		seen[view], kinds[kind] = true, true
 		w := s.ask(view, nil)
 		page, asset := w.Body.String(), strings.Contains(kind, ".")
-		whole := asset || kind == "export" && strings.HasSuffix(page, "]}\n") || strings.Contains(page, "</html>") && strings.Contains(view, "hub=shop")
+		whole := asset || kind == "export" && json.Valid([]byte(page)) || strings.Contains(page, "</html>") && strings.Contains(view, "hub=shop")
 		if !relative || !whole || w.Code != http.StatusOK || kind != "export" && strings.Contains(page, "<blink") {
 			s.t.Fatalf("%s: status %d\n%s", queue[0], w.Code, page)
 		}

@@ -19,7 +19,7 @@ func TestSkippedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, order, func(o *reprise.Orchestration, _ string) (string, error) {
-			_, _ = reprise.Race(o, goOn.SkipInvalid().Receive(o), reprise.NewUpdate[int, int]("price").SkipInvalid().Receive(o))
+			_, _ = reprise.Race(o, goOn.Receive(o), reprise.NewUpdate[int, int]("price").Receive(o))
 			return "", nil
 		})
 		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()

@@ -76,6 +76,7 @@ func TestStartFormWithEvent(t *testing.T) {
 		form := s.dialog("action=start", "Event to raise")
 		form.Set("name", order.Name())
 		form.Set("id", "cart")
+		form.Set("data", `""`)
 		form.Set("event", "added")
 		for _, data := range []string{"1", "1", "2"} {
 			form.Set("eventData", data)
@@ -95,13 +96,14 @@ func TestStartFormReplacesOnlyWhatItNames(t *testing.T) {
 	withSite(t, func(s *site) {
 		form := s.dialog("action=start", "replace an ended run")
 		form.Set("name", order.Name())
+		form.Set("data", `""`)
 		form.Set("event", goOn.Name())
 		s.expect(s.ask("act", form), http.StatusBadRequest, "needs the ID")
 		form.Set("id", "cart")
 		form.Set("replace", "done")
 		s.expect(s.ask("act", form), http.StatusBadRequest, "not a status")
 		form.Set("replace", "Completed")
-		for _, data := range []string{`"completes"`, `["fails"]`} {
+		for _, data := range []string{`"completes"`, `"fails"`} {
 			form.Set("eventData", data)
 			s.confirm(form, "cart")
 			_, err := s.client.Wait(s.t.Context(), "cart")

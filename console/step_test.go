@@ -49,7 +49,7 @@ func withApproval(t *testing.T, test func(*site)) {
 			})
 			_, _ = echo.Call(o, "<blink>")
 			_, _ = step.Call(o, "card 4242")
-			_, _ = reprise.Race(o, goOn.SkipInvalid().Receive(o), o.Timer(24*time.Hour))
+			_, _ = reprise.Race(o, goOn.Receive(o), o.Timer(24*time.Hour))
 			return echo.Call(o, "bye")
 		})
 		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()

@@ -148,6 +148,8 @@ type Execution struct {
 	patches map[string]bool
 	// edition is the version of the rules that the history records; 0: it has the old rules.
 	edition int
+	// wholeValues is that of [Handle.HasWholeValues].
+	wholeValues bool
 	// level is the format level of the cluster.
 	level int
 	// denied has the steps for which [Handle.Recorded] said false in this episode, with nextID at that time.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
@@ -15,11 +16,12 @@ import (
 // It does not return if the history needs a newer release.
 func (h *Handle) BeginEdition(ofNewRun int) {
 	x, edition := h.x, ofNewRun
+	whole := x.level >= wholeValuesLevel
 	switch {
 	case x.replay.active:
-		edition = history.EditionIn(x.replay.recorded)
+		edition, whole = history.EditionIn(x.replay.recorded), slices.ContainsFunc(x.replay.recorded, history.Event.SaysWholeValues)
 	case x.replay.redone != nil:
-		edition = history.EditionIn(x.replay.redone)
+		edition, whole = history.EditionIn(x.replay.redone), slices.ContainsFunc(x.replay.redone, history.Event.SaysWholeValues)
 	}
 	if edition > patches.NewestEdition {
 		x.fail(&history.NondeterminismError{
@@ -32,8 +34,23 @@ func (h *Handle) BeginEdition(ofNewRun int) {
 	}
 	if edition > 0 {
 		h.decide(history.EditionRecord(edition))
-		x.edition = edition
+		if x.edition, x.wholeValues = edition, whole; whole && !x.replay.active {
+			record := &x.decided[len(x.decided)-1]
+			record.Extra = history.WithWholeValues(record.Extra)
+		}
 	}
+}
+
+// wholeValuesLevel is the format level from which code gets a value whole, or not at all.
+const wholeValuesLevel = 8
+
+// HasWholeValues reports whether the history says that the code has never got a value that did not fit.
+func (h *Handle) HasWholeValues() bool { return h.x.wholeValues }
+
+// NeedsWholeValues reports whether the code must not go on with a value that does not fit. Otherwise its first run may
+// have done so.
+func (h *Handle) NeedsWholeValues() bool {
+	return h.MayDecide() && (h.x.wholeValues || !h.x.replay.active && h.x.level >= wholeValuesLevel)
 }
 
 // HasOldRules reports whether the execution has recorded no rules.

@@ -84,17 +84,26 @@ func (h *Handle) checkAgain(u *Update) bool {
 	if u.dropped {
 		return false
 	}
-	x, marker := h.x, patches.RefusedUpdate+strconv.Itoa(u.number+1)
+	x := h.x
 	var refusal *history.Failure
 	switch q := x.updateQueue(u.Name); {
-	case x.nextIsPatch(marker):
+	case x.nextIsPatch(refusalOf(u)):
 		refusal = &history.Failure{} // replay does not compare it
 	case !x.replay.active && u.waited && q.check != nil: // no screen: a recorded refusal uses up the message ID
 		refusal = x.checkUpdate(q.check, u.UpdateRequested)
 	}
 	if u.taken = refusal == nil; !u.taken {
-		h.decide(&history.PatchApplied{Patch: marker})
-		h.reply(u, nil, refusal)
+		h.RefuseUpdate(u, refusal)
 	}
 	return u.taken
 }
+
+// RefuseUpdate refuses a recorded update. A handler may call it before it does anything else; a replay then does not
+// call the handler. The old rules do not allow that.
+func (h *Handle) RefuseUpdate(u *Update, refusal *history.Failure) {
+	u.taken = false
+	h.decide(&history.PatchApplied{Patch: refusalOf(u)})
+	h.reply(u, nil, refusal)
+}
+
+func refusalOf(u *Update) string { return patches.RefusedUpdate + strconv.Itoa(u.number+1) }

@@ -344,7 +344,7 @@ func (c Cause) activity() string {
 	if c.Overdue > 0 {
 		fmt.Fprintf(&text, "; the functions of %d attempts have not returned although these are over, and count towards its limits", c.Overdue)
 	}
-	if why, unread := strings.CutPrefix(c.LastFailure, FailureNoKey+": "); unread && c.WithCode().Code == string(reason.UnknownField) {
+	if why, unread := strings.CutPrefix(c.LastFailure, FailureNoKey+": "); unread && reason.Code(c.WithCode().Code).IsOfType() {
 		text.WriteString(": " + why)
 	} else if c.LastFailure != "" && c.AwaitsRepair() {
 		text.WriteString("; last error: " + c.LastFailure)

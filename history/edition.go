@@ -1,6 +1,8 @@
 package history
 
 import (
+	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,4 +35,16 @@ func EditionIn(events []Event) int {
 		}
 	}
 	return 0
+}
+
+// wholeValues is the protobuf field 50120 with the value 1. Older programs pass it on.
+var wholeValues = []byte{0xc0, 0xbc, 0x18, 0x01}
+
+// WithWholeValues returns [Event].Extra for an [EditionRecord] that [Event.SaysWholeValues].
+func WithWholeValues(extra []byte) []byte { return slices.Concat(extra, wholeValues) }
+
+// SaysWholeValues reports whether an event is the [EditionRecord] of an execution whose code gets only values that fit
+// their types. So a value that does not fit on replay means that a type has changed.
+func (e Event) SaysWholeValues() bool {
+	return bytes.HasSuffix(e.ExtraBehindNote(), wholeValues) && EditionOf(e.Body) > 0
 }

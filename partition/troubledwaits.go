@@ -181,8 +181,8 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt), strings.HasPrefix(x.LastFailure, history.FailureNoKey): // which counts as no attempt
 			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(strings.TrimPrefix(x.LastFailure, history.FailureNoKey+": "))
 			c := history.Cause{Kind: history.WaitsForActivity, State: history.ActivityBacksOff, LastFailure: x.LastFailure}.WithCode()
-			if t.Code, t.Subject = c.Code, c.Subject; c.Code == string(reason.UnknownField) {
-				t.Title = reason.UnknownField.Title(fmt.Sprintf("activity %q", x.Name))
+			if t.Code, t.Subject = c.Code, c.Subject; reason.Code(c.Code).IsOfType() {
+				t.Title = reason.Code(c.Code).Title(fmt.Sprintf("activity %q", x.Name))
 			}
 		default:
 			if err = f.longWithoutRoom(a, id, x); err == nil {

@@ -134,8 +134,8 @@ func (f *finder) findParked() error {
 			switch name := fmt.Sprintf("%q", strings.TrimPrefix(g.Name, "@")); p.Why.Code {
 			case reason.NoKey:
 				t.Title = name + " waits for a payload key"
-			case reason.UnknownField:
-				t.Title = reason.UnknownField.Title(name)
+			case reason.UnknownField, reason.Misfit:
+				t.Title = p.Why.Code.Title(name)
 			}
 			unread.Title = t.Title // they most likely wait for the same
 			f.found.note(t)

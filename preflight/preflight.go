@@ -56,6 +56,8 @@ func hintFor(m replay.Mismatch) string {
 	switch why := reason.Of(m.Err); {
 	case why.Code == reason.UnknownField:
 		return fmt.Sprintf("keep the field %q, or, if it may be dropped, add this line to its struct: _ struct{} `reprise:%q`", why.Subject, "ignore="+why.Subject)
+	case why.Code == reason.Misfit:
+		return "let the type take the stored value too, for example with a pointer or a method UnmarshalJSON"
 	case m.Example.IsEntity():
 		return "let the entity's state type decode the old form too, for example with a method UnmarshalJSON"
 	}

@@ -195,7 +195,11 @@ func TestPredictsWhatParks(t *testing.T) {
 				t.Fatalf("%s: %d are parked, want %d; predicted: %v", change.name, len(got), change.parks, predicted)
 			}
 			for _, m := range predicted {
-				if m.Instances != len(got) || m.Example != got[0].ID || got[0].Parked != m.Err.Error()+"\n"+history.WaysOut {
+				want := m.Err.Error() + "\n" + history.WaysOut
+				if change.name == "type" {
+					want = strings.TrimPrefix(m.Err.Error(), replay.ErrUnbound.Error()+": ")
+				}
+				if m.Instances != len(got) || m.Example != got[0].ID || got[0].Parked != want {
 					t.Errorf("predicted %v\nbut %d are parked, the first is %s: %s", m, len(got), got[0].ID, got[0].Parked)
 				}
 			}

@@ -55,7 +55,7 @@ func TestCodecTroubleDecidesNothing(t *testing.T) {
 		resume  = reprise.NewActivity[reprise.None, reprise.None]("resume", reprise.Retry(2, time.Millisecond))
 		account = reprise.NewEntity[string]("account")
 		book    = reprise.NewOperation[string, string](account, "book")
-		booked  = reprise.NewEvent[string]("booked").SkipInvalid()
+		booked  = reprise.NewEvent[string]("booked")
 		change  = reprise.NewUpdate[string, string]("change")
 		items   = reprise.NewStream[string]("items")
 	)
@@ -198,7 +198,7 @@ func TestRewindAfterACodecError(t *testing.T) {
 		var paid, comparisons atomic.Int32
 		r := reprise.NewRegistry(reprise.WithCodec(&serviceCodec{func(call string) error {
 			switch {
-			case !repaired.Load() && (call == `decode "input."` || call == `decode "result. paid"`):
+			case !repaired.Load() && (call == `decode "input."` || call == `encode "result."`):
 				return errNoService
 			case call == `decode "done false"` && comparisons.Add(1) <= 20:
 				return reprise.Transient(errNoService)
@@ -299,8 +299,8 @@ func TestOutputWaitsForTheCodec(t *testing.T) {
 	})
 }
 
-// The code fails only when all of its steps have ended.
-func TestRewindGoesBackToACodecError(t *testing.T) {
+// An unmarked error for a result parks the run, which goes on when the codec works.
+func TestResultWaitsForTheCodec(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		order, pay := reprise.NewOrchestrator[int, int]("order"), reprise.NewActivity[int, int]("pay")
 		var repaired atomic.Bool
@@ -324,13 +324,14 @@ func TestRewindGoesBackToACodecError(t *testing.T) {
 			return sum, all
 		})
 		ctx, c := t.Context(), start(t, r).Client()
-		if _, err := client.Execute(ctx, c, order, 0, client.WithID("a")); err == nil {
-			t.Fatal("it has not failed")
-		}
-		repaired.Store(true)
-		if err := c.RewindWith(ctx, "a", decide(history.Ignore, pay.Name())); err != nil {
+		if _, err := client.Run(ctx, c, order, 0, client.WithID("a")); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Minute)
+		if answer, err := c.Why(ctx, "a"); !strings.Contains(fmt.Sprint(answer), errNoService.Error()) {
+			t.Errorf("why: %+v, %v", answer, err)
+		}
+		repaired.Store(true)
 		if got, err := client.Attach(c, order, "a").Result(ctx); got != 30 || paid.Load() != 2 {
 			t.Errorf("%d payments give %d, %v", paid.Load(), got, err)
 		}

@@ -406,21 +406,19 @@ func TestRewindBringsEventsBack(t *testing.T) {
 	})
 }
 
-func TestDoneAndRequireData(t *testing.T) {
+func TestDoneSkipsEventsWithoutData(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
 			_ = o.Sleep(time.Minute)
 			done := putIn.Receive(o).Done()
-			_, err := putIn.RequireData().Await(o)
-			_, invalid := errors.AsType[*reprise.PayloadError](err)
-			rest := drain(o, putIn.RequireData().SkipInvalid())
-			return fmt.Sprintln(done, invalid, rest, putIn.Receive(o).Done()), nil
+			rest := drain(o, putIn)
+			return fmt.Sprintln(done, rest, putIn.Receive(o).Done()), nil
 		})
 		for range 3 {
 			b.must(b.Client().RaiseEvent(t.Context(), "b", "put", nil))
 		}
-		b.must(b.put("a"))
-		b.ends("true true a false\n", 1)
+		b.must(errors.Join(b.put("a"), b.put("b")))
+		b.ends("true b false\n", 3)
 	})
 }
 

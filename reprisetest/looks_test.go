@@ -167,15 +167,14 @@ func TestSuspendedAfterALook(t *testing.T) {
 func TestNullIsNoData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := startBasket(t, startInNode, func(o *reprise.Orchestration, _ int) (string, error) {
-			_, asList := reprise.NewEvent[[]int]("put").RequireData().Await(o)
-			_, asText := putIn.RequireData().Await(o)
-			item, err := putIn.RequireData().SkipInvalid().Await(o)
-			return fmt.Sprint(asList == nil, asText == nil, item), err
+			_, asList := reprise.NewEvent[[]int]("put").Await(o)
+			item, err := putIn.Await(o)
+			return fmt.Sprint(asList == nil, item), err
 		})
 		for _, data := range []string{"null", "null", " null\n", "", `"null"`} {
 			b.must(b.Client().RaiseEvent(t.Context(), "b", "put", history.Payload(data)))
 		}
-		b.ends("true falsenull", 2)
+		b.ends("truenull", 3)
 	})
 }
 

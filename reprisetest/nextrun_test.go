@@ -412,7 +412,7 @@ func TestMessagesKeepTheirOrderAcrossContinueAsNew(t *testing.T) {
 		})
 		c, ctx := start(t, r).Client(), t.Context()
 		for stallsAt := range len(messages) + 1 {
-			id, err := c.Start(ctx, relay.Name(), nil)
+			id, err := c.Start(ctx, relay.Name(), history.Payload("false"))
 			succeeds(t, err)
 			for i, text := range messages {
 				if time.Sleep(time.Second); i == stallsAt {

@@ -221,9 +221,6 @@ func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 		"a cancellation": {payWithRebate, func(ctx context.Context, c *client.Client) error {
 			return client.Attach(c, kioskOrder, "order").Cancel(ctx)
 		}, "pay-100", "is refused"},
-		"an error of the codec": {payWithRebate, func(ctx context.Context, c *client.Client) error {
-			return client.Raise(ctx, c, "order", reprise.NewEvent[string]("rebate"), "ten")
-		}, "pay-100", "fails again"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underEachRules(t, func(t *testing.T, start starter, rules rules) {
@@ -236,8 +233,6 @@ func TestRewindRepeatsNoStepThatDependsOnAnError(t *testing.T) {
 				switch w.breaks(); c.rewind {
 				case "parks":
 					w.parks(w.rewind(""), "")
-				case "fails again":
-					w.ends("order", w.rewind(""), history.Failed, "")
 				default:
 					w.refused(w.rewind(""), "take the cancellation back")
 				}

@@ -21,8 +21,8 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 			return a.orMisspelt(last.Cause, facts, all)
 		}
 		all := slices.Concat(onDeadlock(hub, t), a.onExcluded(last.Cause, facts), a.orMisspelt(last.Cause, facts, a.on(last.Cause)))
-		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause) == reason.UnknownField { // so nothing runs twice
-			all = slices.Insert(all, 0, Advice{"If a client has misspelt the field, start it again with the right input", a.startAgain(history.Pending)})
+		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause).IsOfType() { // so nothing runs twice
+			all = slices.Insert(all, 0, Advice{"If a client has made a mistake, start it again with the right input", a.startAgain(history.Pending)})
 		}
 		if facts.Canceling && last.Cause.Kind == history.WaitsForQueue {
 			all = append(all, Advice{"Or end it without its cleanup", a.about("terminate")})
@@ -63,6 +63,8 @@ func (a advisor) on(c history.Cause) []Advice {
 	}
 	if c = c.WithCode(); c.Code == string(reason.UnknownField) {
 		return a.onUnknownField(c)
+	} else if c.Code == string(reason.Misfit) {
+		return append(a.onReason(reason.Misfit, c), Advice{"Or end the run without running its code", a.about("terminate")})
 	}
 	if c.State == history.CodeBacksOff {
 		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}

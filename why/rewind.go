@@ -34,7 +34,7 @@ func codeRepair(f Facts) string {
 	case f.OnWorker && f.Failure.IsSDKMismatch():
 		return "Deploy the release that started it on all workers. Then rewind it"
 	case hasInvalidMessage(f.Failure):
-		return "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
+		return "The run will skip the message that does not fit. Rewind, and send valid data"
 	case hasFullStream(f.Failure): // a restart would make room, but it repeats the steps that are in force
 		return "Deploy code that adds nothing more to that stream. Then rewind"
 	}

@@ -38,7 +38,7 @@ func (m marks) addTo(e *history.Event) (err error) {
 
 // noteForReplay returns the part of a note on which decisions depend, or nil.
 func noteForReplay(e history.Event) ([]byte, error) {
-	if history.EditionOf(e.Body) > 0 { // it has the seed of the IDs
+	if history.EditionOf(e.Body) > 0 { // it has the seed of the IDs, and says whether values must fit
 		return e.Extra, nil
 	}
 	note, err := e.Note()

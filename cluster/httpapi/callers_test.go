@@ -14,7 +14,7 @@ import (
 func testCaseOfNames(a api) {
 	a.want(`POST /orchestrators/SHOUT/loud?taskHub=case&timeout=60 "a"`, 200, `"A"`)
 	a.want("GET /instances/loud?taskHub=case", 200, `{"name":"shout",…`)
-	a.want("POST /orchestrators/Only-N3?taskHub=case&timeout=60", 200, "1") // another node binds it
+	a.want("POST /orchestrators/Only-N3?taskHub=case&timeout=60 0", 200, "1") // another node binds it
 }
 
 func testProxies(a api) {

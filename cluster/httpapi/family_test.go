@@ -14,7 +14,7 @@ import (
 func startFamilies(t *testing.T, ids ...string) api {
 	r, guardian := registry(new(sync.Map)), reprise.NewOrchestrator[history.InstanceID, string]("guardian")
 	reprise.Bind(r, guardian, func(o *reprise.Orchestration, child history.InstanceID) (string, error) {
-		return gate.Call(o, "", reprise.ChildID(child))
+		return gate.Call(o, new(""), reprise.ChildID(child))
 	})
 	a := start(t, config(t, "n"), r)
 	for _, id := range ids {

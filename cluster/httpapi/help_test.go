@@ -27,7 +27,7 @@ var (
 	upper  = reprise.NewActivity[string, string]("upper")
 	shout  = reprise.NewOrchestrator[string, string]("shout")
 	parent = reprise.NewOrchestrator[string, string]("parent")
-	gate   = reprise.NewOrchestrator[string, string]("gate")
+	gate   = reprise.NewOrchestrator[*string, string]("gate")
 	open   = reprise.NewEvent[string]("open")
 	note   = reprise.NewEntity[string]("note")
 	write  = reprise.NewOperation[string, string](note, "write")
@@ -49,11 +49,15 @@ func registry(failed *sync.Map) *reprise.Registry {
 		}
 		return shout.Call(o, s)
 	})
-	reprise.Bind(r, gate, func(o *reprise.Orchestration, _ string) (string, error) {
+	reprise.Bind(r, gate, func(o *reprise.Orchestration, _ *string) (string, error) {
 		if err := o.SetCustomStatus([]int{1}); err != nil {
 			return "", err
 		}
-		return open.Await(o)
+		said, err := open.Await(o)
+		if said == "fail" {
+			return "", errors.New(said)
+		}
+		return said, err
 	})
 	reprise.Bind(r, write, func(_ *reprise.EntityContext, state *string, s string) (string, error) {
 		*state += s

@@ -41,7 +41,7 @@ func TestStartAndRaiseWithKeys(t *testing.T) {
 	a.want(send+` "again"`, 202, "…", "Idempotency-Key: 1") // its output is gone
 	a.want(send+`&replaceExisting=Running "three"`, 400, `…"invalid"}`)
 	a.want(send+`&replaceExisting=done "three"`, 400, `…"invalid"}`)
-	a.want(send+`&replaceExisting=Completed 3`, 200, `…Failed…`)
+	a.want(send+`&replaceExisting=Completed "fail"`, 200, `…Failed…`)
 	a.want(send+`&replaceExisting=Completed "four"`, 410, `…rewind…`)
 	a.want(send+`&replaceExisting=Completed,Failed "four"`, 200, `"four"`)
 

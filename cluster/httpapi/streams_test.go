@@ -35,8 +35,8 @@ func chatRegistry(fail chan struct{}) *reprise.Registry {
 		}
 		return "", errors.Join(err, reprise.NewError("refused", "cut off"))
 	})
-	reprise.Bind(r, reprise.NewOrchestrator[string, string]("chat"), func(o *reprise.Orchestration, in string) (string, error) {
-		if _, err := ask.Call(o, in); err != nil {
+	reprise.Bind(r, reprise.NewOrchestrator[reprise.None, string]("chat"), func(o *reprise.Orchestration, _ reprise.None) (string, error) {
+		if _, err := ask.Call(o, ""); err != nil {
 			return "", err
 		}
 		return open.Await(o)

@@ -58,7 +58,7 @@ func TestGoWorkersAreShown(t *testing.T) {
 		}
 	})
 	defer func() { stop(); wg.Wait(); _ = c.Close() }() // the test is over
-	if _, err := c.Start(ctx, "Paint", nil, client.WithID("p1"), client.WithVersion("2")); err != nil {
+	if _, err := c.Start(ctx, "Paint", []byte("1"), client.WithID("p1"), client.WithVersion("2")); err != nil {
 		t.Fatal(err)
 	}
 	<-begun
@@ -131,7 +131,7 @@ func TestTheFirstBreakpointIsNoLackOfWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, breakpoint := reprise.NewRegistry(), make(chan struct{})
-	reprise.Bind(r, reprise.NewOrchestrator[int, int]("early"), func(*reprise.Orchestration, int) (int, error) {
+	reprise.Bind(r, reprise.NewOrchestrator[reprise.None, int]("early"), func(*reprise.Orchestration, reprise.None) (int, error) {
 		<-breakpoint //reprisevet:ignore it stands for a debugger
 		return 7, nil
 	})

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -20,6 +21,9 @@ func TestStartWithEventAndMessageIDs(t *testing.T) {
 		reprise.NewUpdate[int, int]("add").Handle(o, func(n int) (int, error) { sum += n; return sum, nil })
 		for {
 			n, err := reprise.NewEvent[int]("add").Await(o)
+			if n < 0 {
+				return 0, errors.New("it is negative")
+			}
 			if sum += n; n == 0 {
 				return sum, err
 			}
@@ -49,10 +53,10 @@ func TestStartWithEventAndMessageIDs(t *testing.T) {
 		{"raise s add --data 1 --message-id a", 0, ""},
 		{"update s add --data 10 --message-id a", 0, "111"},
 		{"update s add --data 10 --message-id a", 0, "111"},
-		{"start sum --id s --raise add --wait", 0, "111"},
+		{"start sum --id s --raise add --data 0 --wait", 0, "111"},
 		{"start sum --id s --raise add", cli.ExitRefused, "--replace Completed"},
-		{"start sum --id s --raise add --input 7 --replace Completed --wait", 0, "7"},
-		{"start sum --id f --raise add --data true --wait", cli.ExitEnded, "decode"},
+		{"start sum --id s --raise add --data 0 --input 7 --replace Completed --wait", 0, "7"},
+		{"start sum --id f --input 0 --raise add --data=-1 --wait", cli.ExitEnded, "negative"},
 		{"start sum --id f --raise add --replace Completed", cli.ExitRefused, "reprise rewind"},
 		{"signal @sum@k add --data 1 --message-id a", 0, ""},
 		{"signal @sum@k add --data 1 --message-id a", 0, ""},

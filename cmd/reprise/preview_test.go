@@ -57,7 +57,7 @@ func TestDryRunWithAnID(t *testing.T) {
 		{"restart t --dry-run -o json", cli.ExitRefused, `"refusal"`},
 		{"restart t --id u --dry-run", cli.ExitOK, "another ID"},
 		{"rewind u --dry-run", cli.ExitNotFound, "no such instance"},
-		{"raise t guests --dry-run", cli.ExitOK, "zero value"},
+		{"raise t guests --dry-run", cli.ExitOK, "skips it"},
 		{"raise t guests --data 2", cli.ExitOK, ""},
 		{"wait t", cli.ExitEnded, "no such table"},
 		{"purge t --recursive --dry-run", cli.ExitOK, "deleted for good"},

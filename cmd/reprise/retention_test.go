@@ -77,8 +77,8 @@ func TestDryRunCountsIdleEntities(t *testing.T) {
 		}
 	})
 	t.Setenv("REPRISE_ADDRESS", n.APIAddr())
-	exits(t, cli.ExitOK, "call @cart@a add --task-hub shop")
-	exits(t, cli.ExitOK, "call @cart@b add --task-hub shop")
+	exits(t, cli.ExitOK, "call @cart@a add --data 0 --task-hub shop")
+	exits(t, cli.ExitOK, "call @cart@b add --data 0 --task-hub shop")
 	time.Sleep(1500 * time.Millisecond) // until both have been idle for the shortest time
 	for args, want := range map[string]string{
 		"shop --retain-entities 30d":     "0 entities now, and 0 more",

@@ -43,7 +43,7 @@ type Part struct {
 
 // Decided is a person's answer to one approval. A second click cannot approve the next call.
 func Decided(id string) reprise.Event[bool] {
-	return reprise.NewEvent[bool]("decided " + id).SkipInvalid()
+	return reprise.NewEvent[bool]("decided " + id)
 }
 
 // agent asks the model, and runs the tools that it calls, until it has an answer.

@@ -33,7 +33,7 @@ type (
 var (
 	Approve = reprise.NewOrchestrator[Expense, Decision]("approval.approve")
 	Mail    = reprise.NewActivity[Letter, reprise.None]("approval.mail", reprise.Retry(5, time.Second))
-	Decided = reprise.NewEvent[Decision]("decided").SkipInvalid() // a malformed answer does not end the wait
+	Decided = reprise.NewEvent[Decision]("decided")
 )
 
 func approve(o *reprise.Orchestration, e Expense) (Decision, error) {

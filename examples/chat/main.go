@@ -27,7 +27,7 @@ type Line struct {
 
 var (
 	Chat = reprise.NewOrchestrator[Room, int]("chat")
-	Said = reprise.NewEvent[string]("said").SkipInvalid()
+	Said = reprise.NewEvent[string]("said")
 	Post = reprise.NewActivity[Line, int]("chat.post", reprise.Retry(5, time.Second))
 )
 

@@ -41,7 +41,7 @@ var (
 	Charge   = reprise.NewActivity[Order, Receipt]("orders.charge", patiently)
 	Refund   = reprise.NewActivity[reprise.Undo[Order, Receipt], reprise.None]("orders.refund", patiently)
 	Pack     = reprise.NewActivity[Order, Parcel]("orders.pack", patiently)
-	Approved = reprise.NewEvent[Approval]("approved").SkipInvalid()
+	Approved = reprise.NewEvent[Approval]("approved")
 
 	ErrNotApproved = reprise.NewError("orders.not_approved", "the order was not approved")
 	ErrSoldOut     = reprise.NewError("orders.sold_out", "sold out")

@@ -24,8 +24,8 @@ type (
 
 var (
 	Shop     = reprise.NewOrchestrator[reprise.None, Cart]("query.shop")
-	Put      = reprise.NewEvent[Item]("put").SkipInvalid()
-	Remove   = reprise.NewEvent[string]("remove").SkipInvalid()
+	Put      = reprise.NewEvent[Item]("put")
+	Remove   = reprise.NewEvent[string]("remove")
 	CheckOut = reprise.NewEvent[reprise.None]("check-out")
 	Contents = reprise.NewQuery[reprise.None, Cart]("contents")
 

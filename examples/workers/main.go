@@ -31,7 +31,7 @@ type Receipt struct{ Text string }
 var (
 	Place    = reprise.NewOrchestrator[Order, Receipt]("order.place")
 	Charge   = reprise.NewActivity[Order, Receipt]("card.charge", reprise.Retry(5, time.Second))
-	Approved = reprise.NewEvent[bool]("approved").RequireData().SkipInvalid() // ignores an event without a bool
+	Approved = reprise.NewEvent[bool]("approved")
 
 	ErrDeclined = reprise.NewError("declined", "the order was not approved")
 )

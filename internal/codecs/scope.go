@@ -106,9 +106,14 @@ func (s *Scope) decode(at site, data []byte, v any) error {
 // Park lets an orchestrator wait for other code, or for its codec, and does not return then. It does nothing for other callers.
 func (s Scope) Park(doing string, err error) {
 	if s.Execution != nil {
-		s.Execution.CodecLog().fail(NewError(s.Codec, doing, err))
+		s.ParkLater(doing, err)
 		s.Execution.StopIfCodecFailed()
 	}
+}
+
+// ParkLater is [Scope.Park] for any goroutine of an orchestrator. It returns, and the episode is not recorded.
+func (s Scope) ParkLater(doing string, err error) {
+	s.Execution.CodecLog().fail(NewError(s.Codec, doing, err))
 }
 
 // site says what a call is for.
@@ -153,10 +158,13 @@ func NewError(c envelope.AnyCodec, doing string, err error) *Error {
 	if why.Code == reason.UnknownField { // the codec works, and the name of a field is no secret
 		return &Error{Reason: "it does not " + doing + ", because " + why.Text(), Why: why}
 	}
+	if why.Code == reason.Misfit {
+		return &Error{Reason: "it does not " + doing + ", because " + why.Text() + ": " + publicText(c, err), Why: why}
+	}
 	return &Error{Reason: "the codec cannot " + doing + ": " + publicText(c, err), Transient: IsTransient(err), Why: why}
 }
 
-// ReasonOf returns [reason.NoKey] or [reason.UnknownField] if an error says that, and otherwise the zero value.
+// ReasonOf returns [reason.NoKey], [reason.UnknownField] or [reason.Misfit] if an error says that, and otherwise the zero value.
 func ReasonOf(err error) reason.Reason {
 	if err == nil || guard.Endless(err) {
 		return reason.Reason{}

@@ -71,7 +71,7 @@ func TestActivities(t *testing.T) {
 	}
 	bad := task("echo")
 	bad.Input = history.Payload("{")
-	if got, _ := a.Run(t.Context(), bad, unheard); got.Failure == nil || !got.Failure.NonRetriable || got.Failure.Code != "reprise.payload" {
+	if got, _ := a.Run(t.Context(), bad, unheard); got.Failure == nil || got.Failure.Type != history.FailureNoKey {
 		t.Errorf("input that is no JSON: %+v", got.Failure)
 	}
 	if names := a.Names(); !slices.Equal(names, []string{"attempt", "deaf", "echo", "fail", "goexit", "heeds", "panic", "shout"}) {

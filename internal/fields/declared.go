@@ -35,7 +35,7 @@ func (d *Declared) field(name string) (part *Declared, ignored bool) {
 	case t.Kind() == reflect.Struct:
 		part.find(t, name, make(map[reflect.Type]bool))
 	}
-	return part, slices.ContainsFunc(part.ignored, func(one string) bool { return one == "*" || strings.EqualFold(one, name) })
+	return part, ignores(part.ignored, name)
 }
 
 // find notes the tags of a struct, and the type of its field with a name.

@@ -1,7 +1,7 @@
-// Package fields decides whether code would drop a field of an input, an output or a state. Both ways to ask use
-// [Rule] for the values that may be lost.
+// Package fields finds what a value loses between a payload and its type. [Rule] says which values may be lost.
 //
-// The code itself has the codec and the type. It decodes a payload, encodes it again, and asks [RoundTrip.Loss].
+// The code itself has the codec and the type. With JSON, the [Plan] of the type knows most answers. If that has a doubt,
+// or with another codec, the code encodes the decoded value again, and asks [RoundTrip.Loss].
 //
 // A node that chooses among releases has only what [Describe] says of their types, and asks [Value.Takes].
 // A description is a sample in JSON in which no value is zero, such as {"Item":"s","Lines":[{"Price":0.5}]}. So

@@ -64,8 +64,7 @@ func hiddenIn(t reflect.Type, addressable bool, seen map[place]bool) reflect.Typ
 // isProtobufs reports whether the field of t is one that every protobuf message has beside its
 // data.
 func isProtobufs(t reflect.Type, field string) bool {
-	_, message := reflect.PointerTo(t).MethodByName("ProtoReflect")
-	return message && slices.Contains([]string{"state", "sizeCache", "unknownFields"}, field)
+	return isProtobuf(t) && slices.Contains([]string{"state", "sizeCache", "unknownFields"}, field)
 }
 
 // isStruct reports whether t is a struct or a pointer to one.

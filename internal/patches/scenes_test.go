@@ -209,7 +209,7 @@ var scenes = map[string]scene{
 		return errorOf(reprise.All(o, store.Start(o, document), store.Start(o, document), store.Start(o, document)))
 	}},
 	patches.Skipped: {marker: true, messages: []history.Body{raised("yes", `"one"`), raised("yes", "2")}, code: func(o *reprise.Orchestration) error {
-		n, err := yes.SkipInvalid().Await(o)
+		n, err := yes.Await(o)
 		return errors.Join(err, show(o, n))
 	}},
 	patches.CodecError: { // the codec works on replay

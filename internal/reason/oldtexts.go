@@ -22,6 +22,9 @@ func Read(known Code, text string) Reason {
 		if field, ok := match(UnknownField.row().texts[0], text); ok {
 			return UnknownField.With(field)
 		}
+		if strings.Contains(text, ", because "+Misfit.Text()+": ") {
+			return Misfit.With()
+		}
 	}
 	_, quotesWorker := match(WorkerRefused.row().texts[0], text)
 	for _, r := range table {

@@ -65,9 +65,12 @@ func (c Code) EndsWithWorker() bool { return c.row().passes }
 
 // Is reports whether a code is known, or refines it.
 func (c Code) Is(known Code) bool {
-	return c == known || known != "" && c.row().within == known || (c == NoKey || c == UnknownField) && known.row().decodes ||
+	return c == known || known != "" && c.row().within == known || (c == NoKey || c.IsOfType()) && known.row().decodes ||
 		c == KeptForRelease && known == ActivityUnbound
 }
+
+// IsOfType reports whether a type in the code is at fault, and not the codec. So only other code can help.
+func (c Code) IsOfType() bool { return c == UnknownField || c == Misfit }
 
 // Or returns the reason if it refines known, and otherwise known.
 func (r Reason) Or(known Code) Reason {

@@ -17,6 +17,7 @@ const (
 	EndsProcess    Code = "ends-process"
 	NoKey          Code = "no-key"
 	UnknownField   Code = "unknown-field"
+	Misfit         Code = "misfit"
 	NeedsUpgrade   Code = "needs-upgrade"
 	NeedsDecision  Code = "needs-decision"
 	OldWorker      Code = "old-worker"
@@ -90,7 +91,7 @@ type row struct {
 	begins  string // or what its sentence has instead of the fixed beginning of that
 	title   string // of a group in the overview
 	label   string // in metrics; empty: that of the code which it refines
-	decodes bool   // [NoKey] and [UnknownField] refine it
+	decodes bool   // [NoKey], [UnknownField] and [Misfit] refine it
 	workers bool
 	person  bool
 	passes  bool // see [Code.EndsWithWorker]
@@ -155,6 +156,8 @@ var table = []row{
 		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself. During a canary, a run stays with its release, so end the canary if it is good"},
 		{Text: "If the field may be dropped, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
 	}},
+	{code: Misfit, texts: []string{"the value does not fit its type"}, title: "%s waits for code with a type that fits", person: true,
+		advice: []Advice{{Text: "Run a release whose type fits the value on at least one {host}. The work then continues by itself"}}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
 	{code: UnknownVersion, within: Unbound, passes: true, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},

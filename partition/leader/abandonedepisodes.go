@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -25,7 +24,7 @@ func (pk *parking) parkAbandoned(j *job) error {
 	switch {
 	case errors.Is(j.err, ErrCodec):
 		cause = partition.CodecFailed
-		if contract.ReasonOf(j.err).Code != reason.UnknownField {
+		if !contract.ReasonOf(j.err).Code.IsOfType() {
 			pk.trials.planCodecRound()
 		}
 	case errors.Is(j.err, ErrPanicked):

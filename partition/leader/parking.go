@@ -203,7 +203,7 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 		level = UnboundLevel
 	case p.Cause == partition.NeedsDecision: // the code may be right, so it fails no test
 		message = "parked instance for a decision after its rewind"
-	case p.Cause == partition.CodecFailed && p.Why.Code != reason.UnknownField: // that may pass, so it fails no test
+	case p.Cause == partition.CodecFailed && !p.Why.Code.IsOfType(): // that may pass, so it fails no test
 		message = "parked instance until its codec works"
 	}
 	pk.logger.Log(pk.ctx, level, message, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(in.record))

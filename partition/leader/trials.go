@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -165,7 +164,7 @@ func (tr *trials) step() error {
 	if in == nil || in.record == nil || in.record.Parked.Cause != r.Cause || in.record.IsSuspended() || in.job != nil && in.job.queries == nil {
 		return nil
 	}
-	if r.ofCodecRound && in.record.Parked.Why.Code == reason.UnknownField {
+	if r.ofCodecRound && in.record.Parked.Why.Code.IsOfType() {
 		return nil
 	}
 	tr.trial = &trial{instance: in, of: r, began: tr.uptime}

@@ -37,7 +37,7 @@ const withDiscount, withStrayField = `{"Cents":100,"Discount":30}`, `{"Cents":10
 // bindRide binds a run that gets its fare in the way that its input names, and returns the total after "pay". It returns
 // the messages of a process that has only this release.
 func bindRide[F interface{ total() int }](r *reprise.Registry) map[string]string {
-	event, update := reprise.NewEvent[F]("Fare").SkipInvalid(), reprise.NewUpdate[F, int]("fare")
+	event, update := reprise.NewEvent[F]("Fare"), reprise.NewUpdate[F, int]("fare")
 	reprise.Bind(r, reprise.NewOrchestrator[string, int]("ride"), func(o *reprise.Orchestration, way string) (_ int, err error) {
 		var got F
 		switch way {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -42,8 +41,8 @@ func webhookOrders(approved reprise.Event[bool]) func(*reprise.Registry, string)
 	}
 }
 
-// Orders that have failed on an event that they cannot decode go on with code that skips it.
-func TestRepairAfterInvalidEvent(t *testing.T) {
+// Orders skip an event that they cannot decode, and go on waiting through crashes.
+func TestOrdersSkipAnInvalidEvent(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		must := func(err error) {
 			t.Helper()
@@ -86,43 +85,26 @@ func TestRepairAfterInvalidEvent(t *testing.T) {
 			if id != "early" {
 				waits(id)
 			}
-			if id == "corrected" { // the valid event arrives before the order has failed
+			if id == "corrected" { // both events arrive in one turn
 				must(w.nodes["a"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: ref(id)}))
 			}
 			raise(id, `"true"`)
 		}
 		raise("corrected", "true")
 		must(w.nodes["a"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: ref("corrected")}))
-		for _, id := range orders {
-			ended(id, history.Failed)
-		}
-		answer, err := w.nodes["a"].Why(w.within(time.Minute), ref("plain"))
-		if must(err); !strings.Contains(answer.Advice[len(answer.Advice)-1].Text, "SkipInvalid") {
-			t.Errorf("the advice is %+v", answer.Advice)
-		}
-		must(w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref("plain")}))
-		ended("plain", history.Failed) // a rewind with the same code does no harm
-
-		w.bind = webhookOrders(approved.SkipInvalid())
 		for _, name := range nodes {
 			w.crash(name)
 			w.start(name, 3)
 			w.ready()
 		}
-		for _, id := range []string{"plain", "early", "corrected"} {
-			must(w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref(id)}))
-		}
-		_, err = w.nodes["a"].Fork(w.within(time.Minute), cluster.ForkRequest{Instance: ref("saga"), Undone: allowRepeats, Event: 4, As: "saga-again", Execution: "f"})
-		must(err)
-		for _, id := range []string{"plain", "early", "saga-again"} {
+		for _, id := range []string{"plain", "early", "saga"} {
 			waits(id)
 		}
 		w.crash("b")
-		for _, id := range []string{"plain", "early", "saga-again"} {
+		for _, id := range []string{"plain", "early", "saga"} {
 			raise(id, "true")
 		}
-		ended("saga-again", history.Completed)
-		for _, id := range []string{"plain", "early", "corrected"} {
+		for _, id := range orders {
 			if got := ended(id, history.Completed).Untaken; len(got) != 1 || got[0].Name != "approved" || !strings.HasPrefix(got[0].Skipped, "decode bool: ") {
 				t.Errorf("%s has skipped %v", id, got)
 			}

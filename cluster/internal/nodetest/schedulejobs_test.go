@@ -33,7 +33,7 @@ func (w *testCluster) busySchedule(t *testing.T, takes time.Duration) (*testNode
 		}
 		return refOf(string(a.Instance))
 	}
-	spec := &schedule.Spec{Name: "n", Cron: "@yearly", Target: schedule.Target{Orchestration: "on-time"}}
+	spec := &schedule.Spec{Name: "n", Cron: "@yearly", Target: schedule.Target{Orchestration: "on-time", Input: []byte("{}")}}
 	tell(schedule.Command{Action: schedule.Create, Spec: spec})
 	first := tell(schedule.Command{Action: schedule.Trigger})
 	time.Sleep(takes + 5*time.Second) // simulated: it ends

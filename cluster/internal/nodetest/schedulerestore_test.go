@@ -55,7 +55,7 @@ func TestRestoredScheduleRepeatsItsKeys(t *testing.T) {
 		}
 		first := time.Now().Truncate(time.Minute).Add(2 * time.Minute)
 		change(schedule.Command{Action: schedule.Create, Spec: &schedule.Spec{
-			Name: "keyed", Every: schedule.Duration(10 * time.Second), From: first, Until: first.Add(30 * time.Second), Target: schedule.Target{Orchestration: "on-time"},
+			Name: "keyed", Every: schedule.Duration(10 * time.Second), From: first, Until: first.Add(30 * time.Second), Target: schedule.Target{Orchestration: "on-time", Input: []byte("{}")},
 		}})
 		backup, _, _ := w.backUp(n)
 		change(schedule.Command{Action: schedule.Trigger})

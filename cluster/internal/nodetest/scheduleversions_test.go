@@ -31,7 +31,7 @@ func preflightSeesSchedules(t *testing.T, purge bool) {
 		w.ready()
 		startsVersion := func(name, version string) {
 			t.Helper()
-			spec := &schedule.Spec{Name: name, Cron: "@yearly", Target: schedule.Target{Orchestration: "on-time", Version: version}}
+			spec := &schedule.Spec{Name: name, Cron: "@yearly", Target: schedule.Target{Orchestration: "on-time", Version: version, Input: []byte("{}")}}
 			if _, err := w.schedule(n, schedule.Command{Action: schedule.Replace, Spec: spec}, name); err != nil {
 				t.Fatal(err)
 			}

@@ -77,7 +77,7 @@ func TestAwaitedEventFloodsNoRun(t *testing.T) {
 			ref := w.launch(n, startOf("deaf", "swamped", 0))
 			w.run(n, n, startOf("swamp.sender", "rain", "rain"))
 			pass(time.Second)
-			if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go"}); err != nil {
+			if err := n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go", Data: history.Payload(`""`)}); err != nil {
 				t.Fatal(err)
 			}
 			w.run(n, n, startOf("swamp.sender", "dry", "dry"))

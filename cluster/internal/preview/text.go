@@ -163,9 +163,9 @@ func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
 	}
 	s.ifHeld(f.Instance, "the event")
 	if c.Data == nil {
-		s.add("If the event has no data, code that expects data gets a zero value, such as false.")
+		s.add("If the event has no data, Go code that expects data skips it.")
 	}
-	s.add("Data of the wrong type can make the instance fail. A rewind does not take the event back.")
+	s.add("Go code skips data of the wrong type; other code may fail. A rewind does not take the event back.")
 }
 
 // RestartFacts are what the preview of a restart has found in the histories of a tree.

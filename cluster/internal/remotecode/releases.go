@@ -88,7 +88,7 @@ func inOrder[A any](r *rollout.Route, run func(releases) (A, error)) (answer A, 
 	}
 	if len(r.Last) > 0 && doesNotFit(err) {
 		then(r.Last)
-	} else if len(r.Rescue) > 0 && (unfit(err) || reason.Of(err).Code == reason.UnknownField) {
+	} else if len(r.Rescue) > 0 && (unfit(err) || reason.Of(err).Code.IsOfType()) {
 		then(r.Rescue)
 	}
 	return answer, err

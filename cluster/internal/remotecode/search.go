@@ -178,7 +178,7 @@ func weightOf(err error) int {
 		return 0
 	case errors.Is(err, errSilent):
 		return passing
-	case errors.Is(err, leader.ErrCodec) && reason.Of(err).Code != reason.UnknownField: // leaders try it again
+	case errors.Is(err, leader.ErrCodec) && !reason.Of(err).Code.IsOfType(): // leaders try it again
 		return 8
 	case errors.Is(err, leader.ErrCodec): // that host may be able to run it soon
 		return 7

@@ -25,7 +25,7 @@ var (
 	Refund   = reprise.NewActivity[Order, none]("card.refund", reprise.Retry(20, time.Second))
 	Ship     = reprise.NewActivity[Order, none]("parcel.ship", reprise.Retry(5, time.Second))
 	Notify   = reprise.NewActivity[Order, none]("notify")
-	Approved = reprise.NewEvent[bool]("approved").RequireData().SkipInvalid()
+	Approved = reprise.NewEvent[bool]("approved")
 
 	ErrDeclined = reprise.NewError("declined", "the order was not approved")
 

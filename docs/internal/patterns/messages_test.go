@@ -17,7 +17,7 @@ import (
 
 var (
 	Price    = reprise.NewQuery[reprise.None, int]("price")
-	SetPrice = reprise.NewUpdate[int, int]("set-price").SkipInvalid()
+	SetPrice = reprise.NewUpdate[int, int]("set-price")
 
 	ErrTooLow = reprise.NewError("too_low", "the price is too low")
 )

@@ -56,7 +56,7 @@ func TestCodecThatMakesNothing(t *testing.T) {
 		t.Errorf("%+v", run.Batch())
 	}
 	next := code.Begin(reprise.EntityInfo{Entity: note.Key("a").ID()}, run.Batch().State)
-	if next.Do("write", history.Trace{}, nil); next.Batch().Results[0].Result[1] != 't' {
+	if next.Do("write", history.Trace{}, history.Payload{}); next.Batch().Results[0].Result[1] != 't' {
 		t.Errorf("%+v", next.Batch())
 	}
 }
@@ -89,7 +89,7 @@ func TestPayloads(t *testing.T) {
 	if got := output(t, r); got != `"42"` {
 		t.Errorf("%s", got)
 	}
-	// An input of the wrong type fails the orchestration.
+	// Below format level 8, an input of the wrong type fails the orchestration.
 	bad := &run{registry: with(func(*reprise.Orchestration, int) (any, error) { return nil, nil })()}
 	if end := bad.start(t, "test", `"text"`); end.Failure == nil || end.Failure.Code != "reprise.payload" {
 		t.Errorf("%+v", end)
@@ -205,7 +205,7 @@ func TestUnexportedFields(t *testing.T) {
 	if _, err := reprise.EncodePayload(reprise.JSON, "x", &opaqueMessage{xxx_hidden_N: 5}); err == nil {
 		t.Error("a protobuf message has lost its data")
 	}
-	for _, fine := range []any{struct{}{}, time.Now(), &emptyMessage{}, hiddenNode{note: "n"}, purses.Key("a"), struct{ time.Time }{}, big.NewInt(1)} {
+	for _, fine := range []any{struct{}{}, time.Now(), &emptyMessage{}, hiddenNode{}, purses.Key("a"), struct{ time.Time }{}, big.NewInt(1)} {
 		if _, err := reprise.EncodePayload(reprise.JSON, "x", fine); err != nil {
 			t.Errorf("%T: %v", fine, err)
 		}

@@ -66,6 +66,7 @@ func advanceWith(prepare func(*engine.Execution), r *reprise.Registry, past []hi
 	}
 	x := engine.New(program, engine.Identity{})
 	defer unload(x)
+	x.SetLocalRunner(func(task engine.LocalTask) (history.Payload, *history.Failure, error) { return task.Input, nil, nil })
 	prepare(x)
 	if err := x.Replay(past); err != nil || len(arrived) == 0 {
 		return past, err
@@ -84,6 +85,16 @@ func numberIs(text string) history.Body {
 	return &history.EventRaised{Name: "number", Input: history.Payload(text)}
 }
 
+// numberAsResult reads the next event as the result of a step. A wait would skip an event that the codec refuses, but
+// below format level 8 the code gets the error for a result.
+func numberAsResult(o *reprise.Orchestration) (int, error) {
+	data, err := reprise.NewEvent[reprise.Raw]("number").Await(o)
+	if err != nil {
+		return 0, err
+	}
+	return reprise.NewActivity[reprise.Raw, int]("echo", reprise.Local()).Call(o, data)
+}
+
 func TestReplaySeesWhatTheFirstRunSaw(t *testing.T) {
 	codec, seen := new(spellCodec), ""
 	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
@@ -95,7 +106,7 @@ func TestReplaySeesWhatTheFirstRunSaw(t *testing.T) {
 		}
 		look(func() (any, error) { return never.Call(o, reprise.None{}) })
 		for range 3 {
-			look(func() (any, error) { return number.Await(o) })
+			look(func() (any, error) { return numberAsResult(o) })
 			look(func() (any, error) { return nil, o.SetCustomStatus(1) })
 		}
 		return nil, o.WaitUntilCanceled()
@@ -168,13 +179,13 @@ func TestCodecErrorsInOlderHistories(t *testing.T) {
 	wantEnd(t, r, withError, numberIs("2"), "1", "reprise.codec-errors-are-recorded-from-here")
 
 	without := storedTurn(startOfTest, numberIs("1"))
-	*codec = spellCodec{good: 1, bad: 3}
+	*codec = spellCodec{good: 2, bad: 3} // it fails after the wait has let the event pass
 	all := wantEnd(t, r, without, numberIs("2"), "1", "reprise.codec-errors-are-recorded", "reprise.codec-error d3954ae9-1 042365a0 43466bde: get the key: the key service is busy")
 	*codec = spellCodec{bad: 3}
 	if _, err := advance(r, all); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has believed an error in the older part: %v", err)
 	}
-	wantEnd(t, countsErrors[int](), withError, numberIs(`"bad"`), "2")
+	wantEnd(t, countsErrors[int](), withError, numberIs("2"), "1")
 }
 
 func TestOneofsInOlderHistories(t *testing.T) {
@@ -230,7 +241,7 @@ func TestCodecErrorStaysWithItsPayload(t *testing.T) {
 		}, reprise.WithCodec(codec))()
 	}
 	first := release(0, 1)
-	*codec = spellCodec{bad: 3}
+	*codec = spellCodec{good: 1, bad: 3}
 	past, _ := advance(first, nil, startOfTest, numberIs("1"), numberIs("2"))
 	wantEnd(t, release(1, 0), past, numberIs("3"), "[2,0]", patchesIn(past)...)
 }
@@ -253,9 +264,9 @@ func (c *pickyCodec) Decode(data []byte, v any) error {
 func TestOrchestratorFindsTheErrorsOfItsCodec(t *testing.T) {
 	codec := &pickyCodec{Codec: reprise.JSON}
 	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
-		_, err := number.Await(o)
+		_, err := numberAsResult(o)
 		refused, ok := errors.AsType[*strconv.NumError](err)
-		if n, _ := number.Await(o); n == 0 || !ok {
+		if n, _ := numberAsResult(o); n == 0 || !ok {
 			return nil, err
 		}
 		return refused.Num, nil
@@ -289,7 +300,7 @@ func (e *serviceError) Error() string { return fmt.Sprint("status ", e.Status) }
 func TestReplayGoesOnAfterAnOutageThatTheCodeHasInspected(t *testing.T) {
 	codec := &fixedCodec{Codec: reprise.JSON}
 	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
-		_, err := number.Await(o)
+		_, err := numberAsResult(o)
 		refused, _ := errors.AsType[*serviceError](err)
 		unreachable := errors.As(err, new(*url.Error))
 		_, err = reprise.NewEvent[reprise.Raw]("number").Await(o)
@@ -351,7 +362,7 @@ func TestPanicDuringAnOutageWaitsForTheCodec(t *testing.T) {
 		fails := &fixedCodec{reprise.JSON, cause}
 		for _, codec := range []reprise.Codec{fails, mustCodec{fails}} {
 			r := with(func(o *reprise.Orchestration, _ int) (any, error) {
-				n, _ := number.Await(o)
+				n, _ := numberAsResult(o)
 				return 1 / n, nil
 			}, reprise.WithCodec(codec))()
 			_, err := advance(r, nil, startOfTest, numberIs("1"))
@@ -365,7 +376,7 @@ func TestPanicDuringAnOutageWaitsForTheCodec(t *testing.T) {
 func TestReplayLeavesATargetThatTheFirstRunDidNotFind(t *testing.T) {
 	codec := &fixedCodec{reprise.JSON, errKeyService}
 	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
-		_, err := number.Await(o)
+		_, err := numberAsResult(o)
 		var refused *serviceError
 		errors.As(err, &refused)
 		_, err = reprise.NewEvent[reprise.Raw]("number").Await(o)

@@ -16,7 +16,7 @@ import (
 // shelfState has everything that an encoding loses.
 type shelfState struct {
 	Calls  int
-	hidden int
+	hidden int `json:"-"`
 	Any    any
 	A, B   []int
 	Text   string
@@ -47,7 +47,7 @@ func shelfCode(options ...reprise.RegistryOption) *reprise.EntityCode {
 			s.A[0] = 100 // it must not reach B
 		}
 		seen := fmt.Sprintf("%t %d %T %v %q %t", e.Exists(), s.hidden, s.Any, s.B, s.Text, s.Empty == nil)
-		s.Calls, s.hidden, s.Any, s.A, s.Text, s.Empty = s.Calls+1, s.hidden+1, n, []int{n}, "\xff", []int{}
+		s.Calls, s.hidden, s.Any, s.A, s.Text, s.Empty = s.Calls+1, s.hidden+1, n, []int{n}, "\ufffd", []int{}
 		s.B = s.A
 		return seen, nil
 	})

@@ -152,6 +152,8 @@ type lazy struct{ Text *string }
 
 func (l lazy) MarshalText() ([]byte, error) { return []byte(*l.Text), nil }
 
+func (l *lazy) UnmarshalText(text []byte) error { l.Text = new(string(text)); return nil }
+
 func TestBindTypeWhoseZeroValuePanics(t *testing.T) {
 	r := reprise.NewRegistry()
 	reprise.Bind(r, reprise.NewActivity[int, lazy]("lazy"), func(context.Context, int) (lazy, error) { return lazy{new("x")}, nil })

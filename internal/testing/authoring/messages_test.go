@@ -196,8 +196,8 @@ func TestEvents(t *testing.T) {
 			if err := reprise.NewEvent[string]("approved").Send(o, o.InstanceID(), "yes"); err != nil {
 				return nil, err
 			}
-			_, err := approved.Await(o)
-			return strings.HasPrefix(err.Error(), `data of event "approved": decode`), nil
+			_, err := reprise.WithTimeout(o, time.Hour, approved.Receive(o))
+			return errors.Is(err, reprise.ErrTimeout), nil
 		}, "true"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -85,7 +85,7 @@ func TestClockReadIsNotedOnlyWhileRelease06MayRewindWithoutAGuard(t *testing.T) 
 		level int
 		noted bool
 	}{{"old rules: ", history.NewestLevel - 1, true}, {"old rules: ", history.NewestLevel, false}, {"", history.NewestLevel - 1, false}} {
-		past, err := advanceWith(func(x *engine.Execution) { x.SetFormatLevel(c.level) }, with(code, rulesOf(c.rules)...)(), nil, startOfTest)
+		past, err := advanceWith(func(x *engine.Execution) { x.SetFormatLevel(c.level) }, with(code, rulesOf(c.rules)...)(), nil, &history.ExecutionStarted{Name: "test", Input: history.Payload("1")})
 		note, errNote := past[len(past)-1].Note()
 		if err := errors.Join(err, errNote); err != nil || (note.ClockRead != 0) != c.noted {
 			t.Errorf("%+v: the note is %+v, %v", c, note, err)

@@ -83,9 +83,9 @@ func TestSagaIsUndoneIfItsLastWaitIsRefused(t *testing.T) {
 		return nil, errorOf(double.Call(o, 1))
 	})()
 	newest := func(x *engine.Execution) { x.SetFormatLevel(history.NewestLevel) }
-	past, err := advanceWith(func(x *engine.Execution) { newest(x); x.RefuseStart("too much") }, r, begin(t, r, nil), &history.TaskCompleted{TaskID: 2})
+	past, err := advanceWith(func(x *engine.Execution) { newest(x); x.RefuseStart("too much") }, r, begin(t, r, nil), &history.TaskCompleted{TaskID: 2, Result: history.Payload("2")})
 	if err == nil {
-		past, err = advanceWith(newest, r, past, &history.TaskCompleted{TaskID: 1})
+		past, err = advanceWith(newest, r, past, &history.TaskCompleted{TaskID: 1, Result: history.Payload("1")})
 	}
 	if last := past[len(past)-1]; err != nil || history.StepOf(last.Body) != fragileRefund.Name() {
 		t.Errorf("it decides %s, %v; want the refund", history.Describe(last), err)
@@ -102,7 +102,7 @@ func TestRefusedSectionIsNotCorrectedAtLevel7(t *testing.T) {
 		})
 	})()
 	for level, corrected := range map[int]bool{history.NewestLevel - 1: false, history.NewestLevel: true} {
-		past, err := advanceWith(func(x *engine.Execution) { x.SetFormatLevel(level); x.RefuseStart("too much") }, r, begin(t, r, nil), &history.TaskCompleted{TaskID: 1})
+		past, err := advanceWith(func(x *engine.Execution) { x.SetFormatLevel(level); x.RefuseStart("too much") }, r, begin(t, r, nil), &history.TaskCompleted{TaskID: 1, Result: history.Payload("2")})
 		if got := len(patchesIn(past)) > 1; err != nil || got != corrected {
 			t.Errorf("level %d has the patches %q, %v", level, patchesIn(past), err)
 		}
@@ -118,7 +118,7 @@ func outcomeOf(t *testing.T, decision history.Event) history.Body {
 		if b.Name == fails.Name() {
 			return &history.TaskFailed{TaskID: decision.ID, Failure: &history.Failure{Message: "no"}}
 		}
-		return &history.TaskCompleted{TaskID: decision.ID}
+		return &history.TaskCompleted{TaskID: decision.ID, Result: history.Payload("1")}
 	}
 	t.Fatalf("the run stands still after %s", history.Describe(decision))
 	return nil

@@ -175,7 +175,7 @@ func TestRulesTogether(t *testing.T) {
 		}), meanwhile: pays, end: "Canceled 1s canceled+declined", effects: "pay local -pay"},
 		"skipped in a race": {code: func(o *orch) error {
 			_ = o.Sleep(5 * time.Second)
-			i, err := reprise.Race(o, reprise.NewEvent[int]("added").SkipInvalid().Receive(o), Removed.Receive(o))
+			i, err := reprise.Race(o, reprise.NewEvent[int]("added").Receive(o), Removed.Receive(o))
 			return errors.Join(err, say(o, i))
 		}, meanwhile: aba, end: "Completed 5s", effects: "1"},
 	})

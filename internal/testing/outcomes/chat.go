@@ -21,7 +21,7 @@ var (
 	linger = reprise.NewActivity[none, none]("linger", reprise.Local())
 	save   = reprise.NewActivity[none, none]("save")
 	latest = reprise.NewQuery[none, time.Time]("latest") // when the execution began, or took a message
-	said   = reprise.NewEvent[string]("said").RequireData().SkipInvalid()
+	said   = reprise.NewEvent[string]("said")
 	asked  = reprise.NewUpdate[string, receipt]("asked")
 )
 

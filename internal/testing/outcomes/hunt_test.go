@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -32,6 +33,7 @@ var (
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
+	executor.TrustReleaseNames.Store(true)
 	m.Run()
 }
 

@@ -22,7 +22,7 @@ type collection struct {
 }
 
 var (
-	item    = reprise.NewEvent[int]("sim.item").SkipInvalid()
+	item    = reprise.NewEvent[int]("sim.item")
 	collect = reprise.NewOrchestrator[collection, []int]("sim.collect")
 )
 

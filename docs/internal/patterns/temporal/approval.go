@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	Approved = reprise.NewEvent[bool]("approved").SkipInvalid()
+	Approved = reprise.NewEvent[bool]("approved")
 	Missing  = reprise.NewQuery[reprise.None, int]("missing")
 	Pay      = reprise.NewUpdate[int, int]("pay")
 )

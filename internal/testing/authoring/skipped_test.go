@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	count    = reprise.NewEvent[int]("count").SkipInvalid()
+	count    = reprise.NewEvent[int]("count")
 	rawCount = reprise.NewEvent[reprise.Raw]("count")
 )
 
@@ -36,7 +36,7 @@ func (n *touchy) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func TestSkipInvalid(t *testing.T) {
+func TestWaitsSkipWhatDoesNotFit(t *testing.T) {
 	for name, c := range map[string]struct {
 		fn      func(o *reprise.Orchestration, _ int) (any, error)
 		want    string
@@ -70,12 +70,12 @@ func TestSkipInvalid(t *testing.T) {
 		}, "[1,2]", 1},
 		"decoding panics": {func(o *reprise.Orchestration, _ int) (any, error) {
 			raise(o, `"1"`, `2`)
-			return reprise.NewEvent[touchy]("count").SkipInvalid().Await(o)
+			return reprise.NewEvent[touchy]("count").Await(o)
 		}, "2", 1},
 		"an update": {func(o *reprise.Orchestration, _ int) (any, error) {
 			tell.Start(o, [2]string{"set", `"1"`})
 			tell.Start(o, [2]string{"set", `2`})
-			asked, err := reprise.NewUpdate[int, int]("set").SkipInvalid().Receive(o).Await(o)
+			asked, err := reprise.NewUpdate[int, int]("set").Receive(o).Await(o)
 			return asked.In, err
 		}, "2", 1},
 	} {
@@ -91,8 +91,8 @@ func TestSkipInvalid(t *testing.T) {
 	}
 }
 
-// SkipInvalid is added to code whose instances run already.
-func TestSkipInvalidInEarlierHistories(t *testing.T) {
+// The code that has written these histories did not skip events, or skipped others.
+func TestSkipsInEarlierHistories(t *testing.T) {
 	start := &history.ExecutionStarted{Name: "test", ExecutionID: "00ff"}
 	event := func(data string) history.Body {
 		return &history.EventRaised{Name: "count", Input: history.Payload(data)}

@@ -1,0 +1,140 @@
+package fields
+
+import (
+	"encoding/json"
+	"errors"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+type (
+	writeOnly struct{ N int }
+	userID    struct{ ID int }
+	orderID   struct{ ID int }
+	stamped   struct {
+		time.Time
+		Name string
+	}
+	day       struct{ time.Time }
+	ownStamps struct {
+		time.Time
+		Name  string
+		cache int
+	}
+	branch struct {
+		Name     string
+		Children []*branch `json:"children,omitempty"`
+		hidden   int
+	}
+)
+
+func (writeOnly) MarshalJSON() ([]byte, error) { return []byte("1"), nil }
+func (ownStamps) MarshalJSON() ([]byte, error) { return []byte("1"), nil }
+func (*ownStamps) UnmarshalJSON([]byte) error  { return nil }
+
+type protoLike struct {
+	sizeCache int
+	N         int
+}
+
+func (*protoLike) ProtoReflect() {}
+
+func TestTypesThatCannotSurvive(t *testing.T) {
+	for _, c := range []struct {
+		v    any
+		want string
+	}{
+		{map[string][]writeOnly{}, "cannot decode"},
+		{&stamped{}, "leave out its field Name"},
+		{struct {
+			userID
+			orderID
+		}{}, "two fields ID"},
+		{day{}, ""}, {ownStamps{}, ""}, {branch{}, ""}, {time.Time{}, ""}, {json.RawMessage{}, ""}, {&protoLike{}, ""},
+	} {
+		if err := PlanOf(reflect.TypeOf(c.v)).Problem(); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%T: got %v, want %q", c.v, err, c.want)
+		}
+	}
+}
+
+func TestWhatEncodingLoses(t *testing.T) {
+	type guarded struct {
+		mu    sync.Mutex
+		cache int `json:"-"`
+		N     int
+	}
+	type shadowing struct {
+		userID
+		ID int
+	}
+	locked, message := &guarded{cache: 1}, &protoLike{sizeCache: 1}
+	locked.mu.Lock()
+	for _, c := range []struct {
+		v    any
+		want error
+	}{
+		{branch{Children: []*branch{nil, {hidden: 1}}}, ErrLostField},
+		{map[string]any{"a": branch{hidden: 1}}, ErrLostField},
+		{shadowing{userID{1}, 2}, ErrLostField},
+		{stamped{Name: "a"}, ErrLostField},
+		{branch{Name: "\xf6"}, ErrBadText},
+		{map[string]int{"\xf6": 1}, ErrBadText},
+		{branch{Name: "\ufffd"}, nil}, {[]byte{0xf6}, nil}, {shadowing{ID: 2}, nil}, {locked, nil}, {message, nil},
+		{ownStamps{Name: "\xf6", cache: 1}, nil}, {day{time.Now()}, nil}, {[]any{time.Now(), nil}, nil},
+	} {
+		if err := PlanOf(reflect.TypeOf(c.v)).Lost(reflect.ValueOf(c.v), true); !errors.Is(err, c.want) {
+			t.Errorf("%T: got %v, want %v", c.v, err, c.want)
+		}
+	}
+}
+
+type scanned struct {
+	_ struct{} `reprise:"ignore=old"`
+	userID
+	Lines map[string][]line `json:"lines,omitzero"`
+	Tree  *branch
+	Raw   json.RawMessage `json:",omitempty"`
+	Any   any             `json:",omitempty"`
+}
+
+var scans = map[string]Findings{
+	`{}`: {},
+	` { "id" : 1 , "L\u0069nes" : {"a\\":[{"price":1 }],"b":null}, "Any":{"x":[1,"\"}"]}, "Raw":{"y":1}} `: {},
+	`{"ID":1,"extra":{"a":["]"]}}`:               {MayDrop: true},
+	`{"old":1,"none":null}`:                      {MayDrop: true},
+	`{"user":1}`:                                 {MayDrop: true, Unknown: "user", Missing: "ID"},
+	`{"lines":{"a":[{},{"Cents":1}]}}`:           {MayDrop: true, Unknown: "Cents", Missing: "Price"},
+	`{"Tree":{"children":[{"old":1}]}}`:          {MayDrop: true},
+	`{"Tree":{"hidden":1}}`:                      {MayDrop: true, Unknown: "hidden", Missing: "Name"},
+	"{\"Any\":[\"\xf6\"]}":                       {BadText: true},
+	"{\"ID\":1,\"Raw\":\"\xf6\",\"x\":\"\xf6\"}": {MayDrop: true},
+}
+
+func TestScan(t *testing.T) {
+	for text, want := range scans {
+		if got := PlanOf(reflect.TypeFor[scanned]()).Scan([]byte(text)); got != want {
+			t.Errorf("%s: got %+v, want %+v", text, got, want)
+		}
+	}
+}
+
+// A scan finds an unknown field exactly if encoding/json does.
+func FuzzScan(f *testing.F) {
+	for text := range scans {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if json.Unmarshal([]byte(text), new(scanned)) != nil {
+			return
+		}
+		d := json.NewDecoder(strings.NewReader(text))
+		d.DisallowUnknownFields()
+		if err, got := d.Decode(new(scanned)), PlanOf(reflect.TypeFor[scanned]()).Scan([]byte(text)); got.MayDrop != (err != nil) {
+			t.Errorf("the scan has found %+v, and encoding/json %v", got, err)
+		}
+	})
+}

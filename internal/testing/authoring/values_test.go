@@ -1,0 +1,188 @@
+package authoring_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/encryption"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
+)
+
+func atLevel(level int) func(*engine.Execution) {
+	return func(x *engine.Execution) { x.SetFormatLevel(level) }
+}
+
+// reading is a release that reads a result as a T, tells what it has got, and waits.
+func reading[T any](seen *string, opts ...reprise.RegistryOption) *reprise.Registry {
+	return with(func(o *reprise.Orchestration, _ int) (any, error) {
+		f := reprise.NewActivity[int, T]("double").Start(o, 1)
+		v, err := f.Await(o)
+		*seen = fmt.Sprintf("%v %t", v, err != nil)
+		_, _ = number.Await(o)
+		_, _ = f.Await(o)
+		return nil, nil
+	}, opts...)()
+}
+
+// resultAt returns the history of a run that has got a result at a format level.
+func resultAt(level int, r *reprise.Registry, result history.Payload) ([]history.Event, error) {
+	past, err := advanceWith(atLevel(level), r, nil, &history.ExecutionStarted{Name: "test", Input: history.Payload("1")})
+	if err != nil {
+		return nil, err
+	}
+	return advanceWith(atLevel(level), r, past, &history.TaskCompleted{TaskID: 1, Result: result})
+}
+
+func TestAnOlderHistoryKeepsTheResultThatItsCodeHasSeen(t *testing.T) {
+	for result, want := range map[string]string{"": "0 false", "null": "0 false", `"2"`: "0 true"} {
+		var seen string
+		r := reading[int](&seen)
+		past, err := resultAt(7, r, history.Payload(result))
+		if seen = ""; err == nil {
+			_, err = advanceWith(atLevel(8), r, past, numberIs("1"))
+		}
+		if err != nil || seen != want {
+			t.Errorf("%s: the code has seen %q, %v", result, seen, err)
+		}
+
+		// The same run, but the result arrives after the upgrade.
+		seen = ""
+		if _, err := advanceWith(atLevel(8), r, past[:4], &history.TaskCompleted{TaskID: 1, Result: history.Payload(result)}); err == nil || seen != "" {
+			t.Errorf("%s: after the upgrade, the code has seen %q, %v", result, seen, err)
+		}
+	}
+}
+
+func TestAnOlderHistoryKeepsAnEventWithoutData(t *testing.T) {
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		n, err := number.Await(o)
+		if err != nil || n != 0 {
+			return nil, err
+		}
+		return double.Call(o, 0)
+	})()
+	past := episodes([]history.Body{startOfTest, history.EditionRecord(2)}, []history.Body{&history.EventRaised{Name: "number"}, &history.TaskScheduled{Name: "double"}})
+	if _, err := advanceWith(atLevel(8), r, past, &history.TaskCompleted{TaskID: 1, Result: history.Payload("0")}); err != nil {
+		t.Error(err)
+	}
+}
+
+type wrappedJSON struct{ reprise.Codec }
+
+func TestARenamedFieldOfAResultParksEveryRun(t *testing.T) {
+	type before struct{ Price, Tax int }
+	type ignoring struct {
+		_          struct{} `reprise:"ignore=Price"`
+		Cents, Tax int
+	}
+	sealing, err := encryption.FromText("encrypt " + envelope.NewKey())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, codec := range []reprise.Codec{reprise.JSON, wrappedJSON{reprise.JSON}, sealing} {
+		for _, level := range []int{7, 8} {
+			var seen string
+			option := reprise.WithCodec(codec)
+			result, err := reprise.EncodePayload(codec, "", before{4200, 1})
+			past, errRun := resultAt(level, reading[before](&seen, option), result)
+			if err := errors.Join(err, errRun); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := advanceWith(atLevel(8), reading[struct{ Cents, Tax int }](&seen, option), past); err == nil || !strings.Contains(err.Error(), `"Price"`) {
+				t.Errorf("%T at level %d: the replay gives %v", codec, level, err)
+			}
+			for _, fits := range []*reprise.Registry{
+				reading[struct{ Tax int }](&seen, option), reading[struct{ Price, Tax, Fee int }](&seen, option), reading[ignoring](&seen, option),
+				reading[struct{ Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
+			} {
+				if _, err := advanceWith(atLevel(8), fits, past); err != nil {
+					t.Errorf("%T at level %d: %v", codec, level, err)
+				}
+			}
+		}
+	}
+}
+
+func TestAChangedTypeOfATakenMessageParksTheRun(t *testing.T) {
+	type approval struct{ Approved bool }
+	type acceptance struct{ Accepted bool }
+	data := history.Payload(`{"Approved":true}`)
+	for _, message := range []history.Body{&history.EventRaised{Name: "decide", Input: data}, &history.UpdateRequested{Name: "decide", Input: data}} {
+		past, err := advanceWith(atLevel(8), deciding[approval](), nil, &history.ExecutionStarted{Name: "test", Input: history.Payload("1")})
+		if err == nil {
+			past, err = advanceWith(atLevel(8), deciding[approval](), past, message)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := advanceWith(atLevel(8), deciding[acceptance](), past); err == nil || !strings.Contains(err.Error(), `"Approved"`) {
+			t.Errorf("%T: the replay gives %v", message, err)
+		}
+	}
+}
+
+func deciding[T any]() *reprise.Registry {
+	return with(func(o *reprise.Orchestration, _ int) (any, error) {
+		reprise.NewUpdate[T, int]("decide").Handle(o, func(T) (int, error) { return 0, nil })
+		_, _ = reprise.NewEvent[T]("decide").Await(o)
+		return number.Await(o)
+	})()
+}
+
+func TestOnlyANewRunGetsOtherNumbers(t *testing.T) {
+	for level, want := range map[int]string{7: "[1.2345678901234568e+18 0.1] false", 8: "[1234567890123456789 0.1] false"} {
+		var seen string
+		r := reading[any](&seen)
+		past, err := resultAt(level, r, history.Payload("[1234567890123456789,0.1]"))
+		if seen = ""; err == nil {
+			_, err = advanceWith(atLevel(8), r, past)
+		}
+		if err != nil || seen != want {
+			t.Errorf("level %d: the replay has seen %q, %v", level, seen, err)
+		}
+	}
+}
+
+func TestDecodedValuesAreTheSameOnEachHost(t *testing.T) {
+	type value struct {
+		At    time.Time
+		Times map[string][]*time.Time
+		Any   map[string]any
+	}
+	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.Local).Format("2006-01-02T15:04:05-07:00")
+	text := fmt.Sprintf(`{"At":%q,"Times":{"a":[%[1]q,null]},"Any":{"id":9007199254740993,"n":[9007199254740992,1e21]}}`, at)
+	v, err := reprise.DecodePayload[value](reprise.JSON, "", history.Payload(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, got := range []time.Time{v.At, *v.Times["a"][0]} {
+		if got.Location() == time.Local || got.Format("2006-01-02T15:04:05-07:00") != at {
+			t.Errorf("%v is in the zone %v", got, got.Location())
+		}
+	}
+	if n := v.Any["n"].([]any); v.Any["id"] != json.Number("9007199254740993") || n[0] != 9007199254740992.0 || n[1] != 1e21 {
+		t.Errorf("the numbers are %#v", v.Any)
+	}
+}
+
+func TestBindRefusesATypeThatCannotSurvive(t *testing.T) {
+	type stamped struct {
+		time.Time
+		Name string
+	}
+	for codec, refused := range map[reprise.Codec]bool{reprise.JSON: true, wrappedJSON{reprise.JSON}: false} {
+		r := reprise.NewRegistry(reprise.WithCodec(codec))
+		reprise.Bind(r, reprise.NewActivity[int, []stamped]("list"), func(context.Context, int) ([]stamped, error) { return nil, nil })
+		if err := r.Err(); (err != nil) != refused || refused && !strings.Contains(err.Error(), "field Name") {
+			t.Errorf("%T: %v", codec, err)
+		}
+	}
+}
