@@ -10,6 +10,9 @@ import (
 // RetryAt returns when the next attempt of a pending activity begins after one has failed, or
 // false if the activity is not tried again.
 func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, again bool) {
+	if f.IsUnencodedOutput() { // the function has acted, and only its result is missing
+		return history.UntilRepair, true
+	}
 	if a.Options != nil && a.Options.AtMostOnce && (f.Type == history.FailureTimeout || f.MayHaveActed) {
 		return time.Time{}, false // the attempt may have had its effect
 	}

@@ -262,7 +262,7 @@ func TestProtobufOneofs(t *testing.T) {
 	})
 }
 
-// The output waits as long as the error is transient. If it is lost after all, the saga undoes the step.
+// The output waits as long as the error is transient. If it is lost after all, a canceled saga undoes the step.
 func TestOutputWaitsForTheCodec(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		order := reprise.NewOrchestrator[reprise.None, string]("order")
@@ -283,7 +283,7 @@ func TestOutputWaitsForTheCodec(t *testing.T) {
 			defer saga.Compensate(o, &err)
 			return reprise.Step(o, &saga, pay, refund, in).Await(o)
 		})
-		ctx, c := t.Context(), start(t, r).Client()
+		ctx, c := t.Context(), mayPark(start)(t, r).Client()
 		run, err := client.Run(ctx, c, order, reprise.None{})
 		if err != nil {
 			t.Fatal(err)
@@ -293,6 +293,10 @@ func TestOutputWaitsForTheCodec(t *testing.T) {
 			t.Errorf("why: %+v, %v", answer, err)
 		}
 		lasting.Store(true)
+		time.Sleep(time.Hour)
+		if err := run.Cancel(ctx); err != nil {
+			t.Fatal(err)
+		}
 		if _, err := run.Result(ctx); err == nil || paid.Load() != 1 || refunded.Load() != 1 {
 			t.Errorf("%d payments, %d refunds, %v", paid.Load(), refunded.Load(), err)
 		}

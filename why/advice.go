@@ -178,6 +178,12 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 }
 
 func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
+	if c.AwaitsRepair() && history.TellsOfUnencodedOutput(c.LastFailure) {
+		return []Advice{
+			{"Its function has succeeded, but the result is lost. Give that by hand", a.command("resolve", task, "--result", "JSON")},
+			{"Or deploy code whose result can be encoded. Then run it again, with the same idempotency key", a.command("retry", task)},
+		}
+	}
 	if c.AwaitsRepair() {
 		return []Advice{
 			{Text: fmt.Sprintf("If activity %q has a bug, deploy a repair; it is tried again at once. If the error is the answer of a service, give it a code with reprise.NewError", c.Target)},

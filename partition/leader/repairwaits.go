@@ -52,7 +52,7 @@ func (ac *activities) searchRepairs() (err error) {
 // wakeIfRepaired ends the wait of an activity that has a new program. So does the end of a rollout: all attempts may
 // have gone to the program that has left.
 func (ac *activities) wakeIfRepaired(addr partition.Address, id int32, row *partition.Activity) {
-	if !row.AwaitsRepair() {
+	if !row.AwaitsRepair() || history.TellsOfUnencodedOutput(row.LastFailure) {
 		return
 	}
 	now, before := ac.programsOf(addr.Hub, row), row.Losses.Programs
