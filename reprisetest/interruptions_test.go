@@ -113,6 +113,7 @@ func drive(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// localOrNot is bothWays, with ordinary and with local activities.
 func localOrNot(t *testing.T, test func(*testing.T, starter, ...reprise.ActivityOption)) {
 	t.Run("dispatched", func(t *testing.T) { bothWays(t, func(t *testing.T, start starter) { test(t, start) }) })
 	t.Run("local", func(t *testing.T) { bothWays(t, func(t *testing.T, start starter) { test(t, start, reprise.Local()) }) })

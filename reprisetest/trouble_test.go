@@ -92,15 +92,6 @@ func failsUpTo(attempts int, err error) func(context.Context, int) error {
 	}
 }
 
-// localOrNot is bothWays, with ordinary and with local activities.
-func localOrNot(t *testing.T, test func(t *testing.T, start starter, options []reprise.ActivityOption)) {
-	for name, options := range map[string][]reprise.ActivityOption{"ordinary": nil, "local": {reprise.Local()}} {
-		t.Run(name, func(t *testing.T) {
-			bothWays(t, func(t *testing.T, start starter) { test(t, start, options) })
-		})
-	}
-}
-
 // throttling looks like an error of AWS, which has a type for each code.
 type throttling struct{}
 
@@ -140,7 +131,7 @@ func TestTroubleIsTriedAgain(t *testing.T) {
 		},
 	}) {
 		t.Run(name, func(t *testing.T) {
-			localOrNot(t, func(t *testing.T, start starter, options []reprise.ActivityOption) {
+			localOrNot(t, func(t *testing.T, start starter, options ...reprise.ActivityOption) {
 				s := troubledTill{options: append(options, reprise.Timeout(time.Second)), fails: tillFaults{"charge": fail}}
 				if _, err := client.Execute(t.Context(), start(t, s.registry()).Client(), tillOrder, 0); err != nil {
 					t.Error(err)
@@ -158,7 +149,7 @@ func TestAnswerIsFinalAndItsUndoIsTriedAgain(t *testing.T) {
 		"non-retryable": reprise.NonRetryable(errUnavailable),
 	} {
 		t.Run(name, func(t *testing.T) {
-			localOrNot(t, func(t *testing.T, start starter, options []reprise.ActivityOption) {
+			localOrNot(t, func(t *testing.T, start starter, options ...reprise.ActivityOption) {
 				s := troubledTill{options: options, fails: tillFaults{"ship": failsUpTo(1, answer), "refund": failsUpTo(1, errUnavailable)}}
 				_, err := client.Execute(t.Context(), start(t, s.registry()).Client(), tillOrder, 0)
 				if err == nil || errors.Is(err, reprise.ErrOutcomeUnknown) {
@@ -218,7 +209,7 @@ func TestStepThatKeepsFailingWaitsForAPerson(t *testing.T) {
 		}, history.Canceled, thirty + "refund"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			localOrNot(t, func(t *testing.T, start starter, options []reprise.ActivityOption) {
+			localOrNot(t, func(t *testing.T, start starter, options ...reprise.ActivityOption) {
 				s := troubledTill{options: options, fails: tillFaults{"charge": failsUpTo(history.DefaultAttempts+1, reprise.RetryAfter(errUnavailable, time.Second))}}
 				n, ctx := start(t, s.registry()), t.Context()
 				if _, err := client.Run(ctx, n.Client(), tillOrder, 0, client.WithID(id)); err != nil {
@@ -250,7 +241,7 @@ func TestStepThatKeepsFailingWaitsForAPerson(t *testing.T) {
 }
 
 func TestRewindTriesAStepAgainThatAPersonHasFailed(t *testing.T) {
-	localOrNot(t, func(t *testing.T, start starter, options []reprise.ActivityOption) {
+	localOrNot(t, func(t *testing.T, start starter, options ...reprise.ActivityOption) {
 		s := troubledTill{options: options}
 		var down atomic.Bool
 		s.fails = tillFaults{"ship": func(context.Context, int) error {
