@@ -90,6 +90,9 @@ func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a repr
 			opts = append(opts, opt)
 		}
 	}
+	if s.has(Stubborn) && s.has(Timeout, Hangs) && !s.has(Retry, RetryWith, AtMostOnce) { // each attempt times out
+		opts = append(opts, reprise.Retry(1, 0))
+	}
 	if s.has(NoUndo, Check) {
 		if f.callsPlainly(s) {
 			return a.Call(o, in, opts...)

@@ -104,6 +104,7 @@ type evidence struct {
 	program      Program
 	steps        tree
 	canary       bool
+	twoReleases  bool
 	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
 	repairs      []Feature

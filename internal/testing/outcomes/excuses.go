@@ -34,6 +34,7 @@ const (
 	canceledCodec   limit = "A canceled activity does not wait for its codec, so an outage leaves its outcome unknown."
 	endsWithBlock   limit = "A sleep that comes due after the function of its block has returned ends only with the block, and returns `ErrCanceled`."
 	mayHaveTaken    limit = "A rewind lets the code go on with an update that it may have taken, even if the caller has got `ErrEnded`."
+	parksLater      limit = "If another release changes the order of a list that the run has not received, a step can see the result of another before the run parks."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
 )
 

@@ -187,6 +187,7 @@ const (
 	Bursts         Feature = "Bursts"
 	CatchesUp      Feature = "CatchesUp" // the schedule runs all missed times
 	Accrues        Feature = "Accrues"   // each run bills the time since the last result, so nobody allows repeats
+	Listed         Feature = "Listed"    // the input of the payroll has its payees
 	Resorts        Feature = "Resorts"   // the payroll is sorted, and release 2 reverses the order
 	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
@@ -383,7 +384,7 @@ var catalog = []struct {
 	{role: asScene, percent: 25, all: features{Payroll}},
 	{role: inScene, percent: 25, all: features{Resorts}},
 	{role: asScene, percent: 5, all: features{Invoices}},
-	{role: inScene, percent: 100, all: features{ByChild}},
+	{role: inScene, percent: 100, all: features{ByChild, Listed}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -399,7 +400,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
 	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
-	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Resorts}, nil},
+	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Listed, Resorts}, nil},
 	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

@@ -76,7 +76,7 @@ func newOrder(r *trial, p Program) *order {
 // run starts the program, and has it judged whenever it has ended: at first, and after each repair.
 func (o *order) run() {
 	time.Sleep(time.Duration(o.program.Number) * stagger)
-	e := &evidence{program: o.program, steps: o.steps, canary: o.canary, began: time.Now()}
+	e := &evidence{program: o.program, steps: o.steps, canary: o.canary, twoReleases: o.twoReleases, began: time.Now()}
 	defer o.noteTroubles(e)
 	if o.program.Scene != "" {
 		o.play(e)

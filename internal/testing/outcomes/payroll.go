@@ -13,16 +13,22 @@ import (
 )
 
 var (
-	payroll = reprise.NewOrchestrator[string, none]("payroll")
+	payroll = reprise.NewOrchestrator[wages, none]("payroll")
 	payout  = reprise.NewOrchestrator[string, receipt]("payout")
 )
+
+// wages is the input of a payroll.
+type wages struct {
+	Program string
+	Payees  []string `json:",omitempty"`
+}
 
 // payroll pays each of its steps, in an order that a replay may not repeat.
 //
 //reprisevet:ignore the range over a map is the mistake of this scene
-func (c code) payroll(o *reprise.Orchestration, name string) error {
-	program, wages, paid := c.order(name).program, c.order(name).steps, report{}
-	order := maps.Keys(wages)
+func (c code) payroll(o *reprise.Orchestration, in wages) error {
+	program, steps, paid := c.order(in.Program).program, c.order(in.Program).steps, report{}
+	order := maps.Keys(steps)
 	if program.has(Resorts) {
 		paths := slices.Sorted(order)
 		if c.process.release == release2 {
@@ -31,7 +37,7 @@ func (c code) payroll(o *reprise.Orchestration, name string) error {
 		order = slices.Values(paths)
 	}
 	for path := range order {
-		if err := c.pay(o, wages[path], paid); err != nil {
+		if err := c.pay(o, steps[path], paid); err != nil {
 			return err
 		}
 		if err := o.Sleep(lag); err != nil {
@@ -67,12 +73,16 @@ func payOut(o *reprise.Orchestration, path string) (receipt, error) {
 
 // playPayroll waits for the end of the run, and terminates it if it is parked.
 func (o *order) playPayroll(ctx context.Context, e *evidence) error {
-	h, err := client.Run(ctx, o.client, payroll, o.name, client.WithID(o.currentRoot()))
+	in := wages{Program: o.name}
+	if o.program.has(Listed) {
+		in.Payees = slices.Sorted(maps.Keys(o.steps))
+	}
+	h, err := client.Run(ctx, o.client, payroll, in, client.WithID(o.currentRoot()))
 	for ended := false; err == nil && !ended && pause(ctx, longLimit); {
-		var in client.Instance
-		in, err = o.client.Status(ctx, h.ID())
-		if ended = in.Status.Ended(); in.Parked != "" {
-			o.note("it is parked: %s", in.Parked)
+		var status client.Instance
+		status, err = o.client.Status(ctx, h.ID())
+		if ended = status.Status.Ended(); status.Parked != "" {
+			o.note("it is parked: %s", status.Parked)
 			o.meet(Terminate)
 			o.tolerate("terminate", o.client.Terminate(ctx, h.ID(), nil))
 		}
@@ -83,7 +93,8 @@ func (o *order) playPayroll(ctx context.Context, e *evidence) error {
 	return err
 }
 
-// payments checks that no step is paid twice, and that a run which has completed has its own receipt for each.
+// payments checks that no step is paid twice, that each has its own receipt, and that a run which has
+// completed has paid all.
 func (j judge) payments() {
 	j.keys()
 	j.sceneEnds(nil)
@@ -93,7 +104,7 @@ func (j judge) payments() {
 		switch saw := end.seen[s.Path]; {
 		case len(own) > 1:
 			j.complain(callActsOnce, "%s has the key %q, and %s has %q", own[0].receipt, own[0].key, own[1].receipt, own[1].key)
-		case saw == nil && end.Status != history.Completed:
+		case end.Status != history.Completed && (saw == nil || parksLater.excuses(j.twoReleases && !j.program.has(Listed))):
 		case saw == nil || len(own) == 0 || own[0].receipt != saw.Receipt:
 			j.complain(successIsReal, "%s has %d effects, and %s saw %+v", s.Path, len(own), end.ID, saw)
 		}

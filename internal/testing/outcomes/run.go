@@ -41,18 +41,19 @@ type Result struct {
 // trial is one run of a case. It is safe for concurrent use.
 type trial struct {
 	*world
-	client    *client.Client
-	codec     reprise.Codec
-	db        *sql.DB
-	box       *outbox.Outbox
-	relayDies chan struct{}
-	orders    map[string]*order // by name; it does not change
-	blows     blows
-	canary    bool
-	releases  sync.Map                  // that have taken a step, by execution
-	rules     sync.Map                  // whether they were the old ones at that step, by firstTurn
-	upgraded  atomic.Pointer[time.Time] // since then, no process begins runs under the old rules
-	patience  time.Duration
+	client      *client.Client
+	codec       reprise.Codec
+	db          *sql.DB
+	box         *outbox.Outbox
+	relayDies   chan struct{}
+	orders      map[string]*order // by name; it does not change
+	blows       blows
+	canary      bool
+	twoReleases bool
+	releases    sync.Map                  // that have taken a step, by execution
+	rules       sync.Map                  // whether they were the old ones at that step, by firstTurn
+	upgraded    atomic.Pointer[time.Time] // since then, no process begins runs under the old rules
+	patience    time.Duration
 
 	beforeRestore sync.WaitGroup // the programs that still send to the first cluster
 	restored      chan struct{}  // is closed when the second one runs
@@ -126,6 +127,7 @@ func (r *trial) prepare(c Case) {
 		must(r.client.SetCanary(r.ctx, history.Canary{Release: string(release2), Percent: 50}))
 		r.deploy(release2, r.workers[0])
 	}
+	r.twoReleases = r.canary || c.beginsBadly() || c.has(Award)
 	if c.has(Session) {
 		must(r.client.SetTaskHub(r.ctx, r.client.TaskHubName(), &history.HubSettings{Retain: history.Retention{Entities: entityStay}}))
 	}
