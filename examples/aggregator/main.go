@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -28,7 +27,7 @@ var (
 	City    = reprise.NewEntity[Climate]("aggregator.city")
 	Measure = reprise.NewOperation[int, reprise.None](City, "measure")
 	Publish = reprise.NewOrchestrator[Report, reprise.None]("aggregator.publish")
-	Post    = reprise.NewActivity[Report, reprise.None]("aggregator.post", reprise.Retry(5, time.Second))
+	Post    = reprise.NewActivity[Report, reprise.None]("aggregator.post")
 )
 
 // every is the number of readings between two reports.

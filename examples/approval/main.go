@@ -32,7 +32,7 @@ type (
 
 var (
 	Approve = reprise.NewOrchestrator[Expense, Decision]("approval.approve")
-	Mail    = reprise.NewActivity[Letter, reprise.None]("approval.mail", reprise.Retry(5, time.Second))
+	Mail    = reprise.NewActivity[Letter, reprise.None]("approval.mail")
 	Decided = reprise.NewEvent[Decision]("decided")
 )
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -27,9 +26,9 @@ type (
 
 var (
 	Fulfil = reprise.NewOrchestrator[Order, Shipment]("chaining.fulfil")
-	Charge = reprise.NewActivity[Order, Receipt]("chaining.charge", reprise.Retry(5, time.Second))
-	Ship   = reprise.NewActivity[Order, Shipment]("chaining.ship", reprise.Retry(5, time.Second))
-	Mail   = reprise.NewActivity[Letter, reprise.None]("chaining.mail", reprise.Retry(5, time.Second))
+	Charge = reprise.NewActivity[Order, Receipt]("chaining.charge")
+	Ship   = reprise.NewActivity[Order, Shipment]("chaining.ship")
+	Mail   = reprise.NewActivity[Letter, reprise.None]("chaining.mail")
 )
 
 // fulfil is the orchestrator.

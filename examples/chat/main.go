@@ -28,7 +28,7 @@ type Line struct {
 var (
 	Chat = reprise.NewOrchestrator[Room, int]("chat")
 	Said = reprise.NewEvent[string]("said")
-	Post = reprise.NewActivity[Line, int]("chat.post", reprise.Retry(5, time.Second))
+	Post = reprise.NewActivity[Line, int]("chat.post")
 )
 
 // chat posts messages until the room is idle, and returns their number.

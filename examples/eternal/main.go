@@ -20,7 +20,7 @@ type Cleanup struct {
 
 var (
 	Clean = reprise.NewOrchestrator[Cleanup, Cleanup]("eternal.clean")
-	Sweep = reprise.NewActivity[int, reprise.None]("eternal.sweep", reprise.Retry(5, time.Second))
+	Sweep = reprise.NewActivity[int, reprise.None]("eternal.sweep")
 	Stop  = reprise.NewEvent[reprise.None]("stop")
 )
 

@@ -14,7 +14,7 @@ import (
 
 var (
 	Fulfil = reprise.NewOrchestrator[string, string]("order.fulfil")
-	Charge = reprise.NewActivity[string, string]("card.charge", reprise.Retry(5, time.Second))
+	Charge = reprise.NewActivity[string, string]("card.charge")
 )
 
 // fulfil is an orchestrator: it decides which steps run.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -27,7 +26,7 @@ var (
 	Auction = reprise.NewOrchestrator[int, Bid]("updates.auction")
 	Higher  = reprise.NewUpdate[Raise, Bid]("higher")
 	Sell    = reprise.NewUpdate[reprise.None, Bid]("sell")
-	Charge  = reprise.NewActivity[Bid, int]("updates.charge", reprise.Retry(5, time.Second))
+	Charge  = reprise.NewActivity[Bid, int]("updates.charge")
 
 	ErrTooLittle = reprise.NewError("updates.too-little", "the step is too small")
 	ErrOver      = reprise.NewError("updates.over", "the auction is over")

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -23,9 +22,9 @@ var (
 	FulfilV2 = Fulfil.Version("2.0")
 
 	Packed   = reprise.NewEvent[reprise.None]("packed")
-	Charge   = reprise.NewActivity[Order, int]("versions.charge", reprise.Retry(5, time.Second))
-	Ship     = reprise.NewActivity[Order, int]("versions.ship", reprise.Retry(5, time.Second))
-	Announce = reprise.NewActivity[Order, int]("versions.announce", reprise.Retry(5, time.Second))
+	Charge   = reprise.NewActivity[Order, int]("versions.charge")
+	Ship     = reprise.NewActivity[Order, int]("versions.ship")
+	Announce = reprise.NewActivity[Order, int]("versions.announce")
 )
 
 // fulfilFirst is version 1.0 in the first release. Only the test needs it. In a real

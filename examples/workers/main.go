@@ -30,7 +30,7 @@ type Receipt struct{ Text string }
 // the output.
 var (
 	Place    = reprise.NewOrchestrator[Order, Receipt]("order.place")
-	Charge   = reprise.NewActivity[Order, Receipt]("card.charge", reprise.Retry(5, time.Second))
+	Charge   = reprise.NewActivity[Order, Receipt]("card.charge")
 	Approved = reprise.NewEvent[bool]("approved")
 
 	ErrDeclined = reprise.NewError("declined", "the order was not approved")

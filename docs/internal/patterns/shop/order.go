@@ -4,9 +4,6 @@ package shop
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -21,9 +18,9 @@ type Receipt struct{ Text string }
 
 var (
 	Place  = reprise.NewOrchestrator[Order, Receipt]("order.place")
-	Charge = reprise.NewActivity[Order, Receipt]("card.charge", reprise.Retry(5, time.Second))
-	Refund = reprise.NewActivity[Order, reprise.None]("card.refund", reprise.Retry(20, time.Second))
-	Ship   = reprise.NewActivity[Order, reprise.None]("parcel.ship", reprise.Retry(5, time.Second))
+	Charge = reprise.NewActivity[Order, Receipt]("card.charge")
+	Refund = reprise.NewActivity[Order, reprise.None]("card.refund")
+	Ship   = reprise.NewActivity[Order, reprise.None]("parcel.ship")
 
 	ErrDeclined = reprise.NewError("declined", "the bank declined the payment")
 )
@@ -34,8 +31,8 @@ func Buy(ctx context.Context, c *client.Client, number reprise.InstanceID, order
 }
 
 func place(o *reprise.Orchestration, order Order) (receipt Receipt, err error) {
-	saga := reprise.Saga{OwnKeys: true} // the bank goes by the order number
-	defer saga.Compensate(o, &err)      // calls Refund if place fails
+	var saga reprise.Saga
+	defer saga.Compensate(o, &err) // calls Refund if place fails
 	if receipt, err = reprise.Step(o, &saga, Charge, Refund, order).Await(o); err != nil {
 		return receipt, err
 	}
@@ -52,19 +49,12 @@ type Bank interface {
 type payments struct{ bank Bank }
 
 func (p payments) charge(ctx context.Context, order Order) (Receipt, error) {
-	number := string(reprise.Attempt(ctx).Instance) // 2 and 3
-	err := p.bank.Charge(ctx, number, order.Cents)
-	if errors.Is(err, ErrDeclined) {
-		return Receipt{}, reprise.NonRetryable(err)
-	}
-	if err != nil {
-		return Receipt{}, fmt.Errorf("%w: %w", reprise.ErrOutcomeUnknown, err) // 4
-	}
-	return Receipt{"paid order " + number}, nil
+	key := reprise.Attempt(ctx).Key // 2
+	return Receipt{"payment " + key}, p.bank.Charge(ctx, key, order.Cents)
 }
 
 func (p payments) refund(ctx context.Context, _ Order) error {
-	return p.bank.Refund(ctx, string(reprise.Attempt(ctx).Instance))
+	return p.bank.Refund(ctx, reprise.Attempt(ctx).StepKey)
 }
 
 func Register(r *reprise.Registry, bank Bank) {
