@@ -189,19 +189,15 @@ func (g *Gateway) isSuperseded(identity *history.Worker) bool {
 }
 
 // beginGrace keeps the leases of a link that has ended, until its worker has claimed them or has had the time to.
-func (g *Gateway) beginGrace(l *link, reason error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if len(l.leases) == 0 {
-		return
-	}
+// It returns the function that waits for that, and then ends them. Call with mu held.
+func (g *Gateway) beginGrace(l *link, reason error) (wait func()) {
 	byNode := g.cfg.Closed() || errors.Is(reason, rpc.ErrUnavailable) || errors.Is(reason, access.ErrRevoked)
 	closed := !byNode && !errors.Is(reason, tether.ErrSilent)
 	ctx, end := context.WithCancel(g.cfg.Ctx)
 	if g.inGrace[l] = end; errors.Is(reason, errSuperseded) || g.isSuperseded(l.identity()) {
 		end()
 	}
-	go func() { // it ends with the grace
+	return func() {
 		defer end()
 		expired := g.awaitGrace(ctx, &l.worker, closed)
 		g.mu.Lock()
@@ -210,7 +206,7 @@ func (g *Gateway) beginGrace(l *link, reason error) {
 		}
 		g.mu.Unlock()
 		g.loseLeases(l, expired && !byNode && !l.worker.Go.Stopping)
-	}()
+	}
 }
 
 // awaitGrace reports whether a grace has passed before ctx is done. After a stream was closed, the worker is probably

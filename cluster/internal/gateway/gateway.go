@@ -129,7 +129,6 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 		workerwire.NoteWrite:     workerwire.Handle(func(all []leader.Writes) error { return g.takeWrites(l, all) }),
 	}})
 	g.remove(l, reason)
-	g.beginGrace(l, reason)
 	return reason
 }
 
@@ -212,6 +211,10 @@ func (g *Gateway) remove(l *link, reason error) {
 	g.mu.Lock()
 	w := l.worker
 	delete(g.links, w.ID)
+	if len(l.leases) > 0 { // in the same step, so that [Gateway.Awaits] never misses the leases
+		wait := g.beginGrace(l, reason)
+		defer func() { go wait() }()
+	}
 	g.closeRoom(l)
 	for _, le := range l.leases { // the worker sends them again, and must not wait for itself
 		le.countResult(0)

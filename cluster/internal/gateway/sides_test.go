@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// The directory shows the newer connection between remove and beginGrace, and does not change again.
-func TestNewerOfferJustBeforeTheGraceEndsIt(t *testing.T) {
+// The directory shows the newer connection while the old one is removed, and does not change again.
+func TestNewerOfferAtTheStartOfTheGraceEndsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := leaseGateway(t)
 		g.cfg.StillConnected = func(context.Context, *history.Worker) bool { return true }
