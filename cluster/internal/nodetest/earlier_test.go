@@ -55,6 +55,9 @@ func TestKeptExecutionsLastAsLongAsTheirInstance(t *testing.T) {
 				must(err)
 				for _, e := range in.Earlier {
 					page, err := n.History(t.Context(), leader.HistoryRequest{Instance: ref, Execution: e.ID, Earlier: true})
+					if errors.Is(err, leader.ErrNotFound) { // it has just been deleted
+						break
+					}
 					must(err)
 					all = append(all, page.Events)
 				}
