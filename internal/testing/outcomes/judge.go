@@ -133,6 +133,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	if j.life() == 0 {
 		j.undoOrder()
 		j.eachSight(j.timer)
+		j.eachSight(j.sleepAfterLocal)
 		j.eachSight(j.cancellation)
 	}
 	j.fourRules()

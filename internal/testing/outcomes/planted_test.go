@@ -126,6 +126,23 @@ var bugs = []plantedBug{
 		"at.After(latest) {", `at.After(latest) && (!BUG || id == "") {`, []Rule{lastIsLatest}, features{Billing}},
 	{"a rewound activity leaves the release of its run", "partition/leader/activities.go",
 		"a.row.Caller() != 0 ||", "BUG || a.row.Caller() != 0 ||", []Rule{attemptStays}, features{Workers, Canary, Guarded}},
+
+	{"an error without a code is an answer", "trouble.go",
+		"return f.AsTrouble()", "if BUG { return f }; return f.AsTrouble()", []Rule{errorIsAskedFor}, features{BrokenOff}},
+	{"an attempt may hang for ever", "internal/executor/idle.go",
+		"case t.task.IdleLimit <= 0:", "case BUG || t.task.IdleLimit <= 0:", []Rule{runsEnd}, features{Silent}},
+	{"an operation that panics fails", "entitycode.go",
+		"if panicked != nil && r.info.ParksPanics {", "if !BUG && panicked != nil && r.info.ParksPanics {", []Rule{errorIsAskedFor}, features{Book, Fragile}},
+	{"a renamed field is zero", "fit.go",
+		`case check == nil && found.Unknown != "":`, `case !BUG && check == nil && found.Unknown != "":`, []Rule{successIsReal}, features{Renamed}},
+	{"an event without data is zero", "fit.go",
+		"k == reflect.Pointer ||", "BUG || k == reflect.Pointer ||", []Rule{successIsReal}, features{Event, Garbled}},
+	{"replay does not compare inputs", "engine/stepinputs.go",
+		"if !x.isFirstAttempt(body) {", "if !x.isFirstAttempt(body) || BUG {", []Rule{callActsOnce}, features{Payroll, Replays}},
+	{"a key does not depend on the input", "engine/stepkeys.go",
+		"	var secret []byte\n", "	var secret []byte; if BUG { input, inputs = nil, nil }\n", []Rule{keyHasOneCall, callActsOnce}, features{Invoices}},
+	{"local activities shorten a sleep", "engine/local.go",
+		"x.pause.localTime += d", "if !BUG { x.pause.localTime += d }", []Rule{timerKeepsTime}, features{Local, Slow, Sleep}},
 }
 
 const (

@@ -13,6 +13,8 @@ import (
 const (
 	// prompt is the time in which a healthy cluster passes something on, also if its nodes are far apart.
 	prompt = 800 * time.Millisecond
+	// clockLag is how far local activities may leave the clock of the code behind.
+	clockLag = 10*time.Millisecond + rounding
 	// rounding is what a stored time may lack.
 	rounding = time.Millisecond
 )
@@ -30,6 +32,19 @@ func (j judge) timer(r run, s Step, saw *sight) {
 	}
 	if took+rounding < least || s.Do == Sleep && j.oversleeps(s, saw) {
 		j.complain(timerKeepsTime, "%s of %s took %v, and saw %+v", s.Path, r.ID, took, saw)
+	}
+}
+
+// sleepAfterLocal checks a sleep by the clock of the services, because that of the code stands still in a local activity.
+func (j judge) sleepAfterLocal(r run, s Step, saw *sight) {
+	i := slices.IndexFunc(r.job.Steps, func(top Step) bool { return top.Path == s.Path })
+	if s.Do != Sleep || saw.open() || saw.is(failed) || i < 1 || !r.job.Steps[i-1].has(Local) {
+		return
+	}
+	all := j.requestsOf(r, r.job.Steps[i-1])
+	endedBefore := func(q request) bool { return saw.To.Sub(q.to)+clockLag >= lag/2 }
+	if len(all) > 0 && !slices.ContainsFunc(all, endedBefore) {
+		j.complain(timerKeepsTime, "%s of %s ended %v after the local activity before it", s.Path, r.ID, saw.To.Sub(all[0].to))
 	}
 }
 
