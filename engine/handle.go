@@ -314,6 +314,9 @@ func (h *Handle) decide(body history.Body) int32 {
 	if !ok {
 		h.x.blockForever()
 	}
+	if k := &h.x.kept; k.next == body { // not earlier: the key of the step needs them, too
+		k.next, k.inputs = nil, nil
+	}
 	h.x.shiftKeys(body)
 	return id
 }

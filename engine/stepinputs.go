@@ -91,10 +91,7 @@ func (h *Handle) checkInput(body history.Body) (needsWhole bool) {
 	if !acts {
 		return false
 	}
-	step := askedStep{group: x.groupOf(intent), body: body, input: history.PayloadOf(body)}
-	if x.kept.next == body {
-		step.inputs, x.kept.next, x.kept.inputs = x.kept.inputs, nil, nil
-	}
+	step := askedStep{group: x.groupOf(intent), body: body, input: history.PayloadOf(body), inputs: x.inputsOf(body)}
 	if !x.isFirstAttempt(body) {
 		return false
 	}
