@@ -1,9 +1,6 @@
 package sameinput
 
 import (
-	"encoding/json"
-	"reflect"
-
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 )
@@ -13,20 +10,9 @@ import (
 func (c Comparer) ForKey(p history.Payload) (plain, secret []byte) {
 	keys, codec := envelope.Split(c.Codec)
 	if codec != c.JSON && !c.Uncoded && len(p) > 0 {
-		if text := c.valueAsJSON(p); text != nil {
+		if text, err := c.AsJSON(p); err == nil {
 			return text, keys.SecretForKeys()
 		}
 	}
 	return c.Plain(p), keys.SecretForKeys()
-}
-
-// valueAsJSON returns nil if the codec or a marshaler of the user fails.
-func (c Comparer) valueAsJSON(p history.Payload) (text []byte) {
-	defer func() { _ = recover() }()
-	v := reflect.New(c.In).Interface()
-	if c.decode(p, v) != nil {
-		return nil
-	}
-	text, _ = json.Marshal(v)
-	return text
 }
