@@ -90,7 +90,7 @@ func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a repr
 			opts = append(opts, opt)
 		}
 	}
-	if s.has(Stubborn) && s.has(Timeout, Hangs) && !s.has(Retry, RetryWith, AtMostOnce) { // each attempt times out
+	if s.isAlwaysLate() && !s.has(Retry, RetryWith, AtMostOnce) {
 		opts = append(opts, reprise.Retry(1, 0))
 	}
 	if s.has(NoUndo, Check) {
@@ -105,6 +105,9 @@ func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a repr
 	}
 	return sagaStep(o, f, s, a.With(opts...), undo, in)
 }
+
+// isAlwaysLate reports whether each attempt of a step times out. Without a retry option, it would hold its run for a day.
+func (s Step) isAlwaysLate() bool { return s.has(Stubborn) && s.has(Timeout, Hangs) }
 
 func activityOption(s Step, f Feature) reprise.ActivityOption {
 	switch f {

@@ -33,6 +33,8 @@ func (c code) feed(o *reprise.Orchestration, name string) error {
 		var opts []reprise.ActivityOption
 		if s.has(Busy) {
 			opts = append(opts, retries(s))
+		} else if s.isAlwaysLate() {
+			opts = append(opts, reprise.Retry(1, 0))
 		}
 		if s.has(Timeout) {
 			opts = append(opts, reprise.Timeout(shortLimit))
