@@ -25,7 +25,7 @@ func TestScheduleNeedsItsVersion(t *testing.T) {
 			return r
 		}
 		ctx, c := t.Context(), reprisetest.Start(t, code("1", "2")).Client()
-		spec := schedule.Spec{Name: "pay", Cron: "@hourly", Runs: 1, Target: schedule.Target{Orchestration: "payroll", Version: "1"}}
+		spec := schedule.Spec{Name: "pay", Cron: "@hourly", Runs: 1, Target: schedule.Target{Orchestration: "payroll", Version: "1", Input: history.Payload("1")}}
 		if err := errors.Join(c.Schedules().Create(ctx, spec), c.Schedules().Pause(ctx, "pay", "")); err != nil {
 			t.Fatal(err)
 		}
