@@ -127,7 +127,7 @@ func (b *backend) Status(_ context.Context, r leader.StatusRequest) (leader.Inst
 }
 
 func (b *backend) Wait(ctx context.Context, r leader.WaitRequest) (leader.Instance, error) {
-	if r.Instance.ID == "endless" {
+	if r.Instance.ID == "endless" || r.Instance.ID == "parked" {
 		<-ctx.Done()
 		return leader.Instance{}, ctx.Err()
 	}

@@ -3,6 +3,9 @@
 package main
 
 import (
+	"bufio"
+	"context"
+	"io"
 	"strings"
 	"testing"
 )
@@ -26,6 +29,22 @@ func TestNotes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWaitTellsOfAPark(t *testing.T) {
+	serve(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	notes, stderr := io.Pipe()
+	go func() {
+		run(ctx, []string{"wait", "parked"}, strings.NewReader(""), io.Discard, stderr)
+		_ = stderr.Close() // never fails
+	}()
+	note, err := bufio.NewReader(notes).ReadString('\n')
+	if want := `reprise: "parked" is parked: it does otherwise; see reprise why parked`; err != nil || !strings.HasPrefix(note, want) {
+		t.Errorf("got %q and the error %v, want %q", note, err, want)
+	}
+	interrupt()
+	_, _ = io.Copy(io.Discard, notes) // until the command has ended
 }
 
 // What parked an instance is told once.

@@ -216,8 +216,9 @@ func noteUnbound(ctx context.Context, p *cli.Program, c *client.Client, name, wa
 // printOutcome waits for the end and prints the output. It returns an error if the
 // orchestration did not complete.
 func printOutcome(ctx context.Context, p *cli.Program, c *client.Client, id history.InstanceID) error {
+	stop := noteParks(ctx, p, c, id)
 	in, err := c.Wait(ctx, id)
-	if err != nil {
+	if stop(); err != nil {
 		return stillWaiting(ctx, c, id, err)
 	}
 	if err := c.Outcome(in); err != nil {
