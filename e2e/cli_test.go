@@ -95,7 +95,7 @@ func TestCommands(t *testing.T) {
 			`{"files":2,"words":7,"top":[{"word":"cat","count":2},{"word":"the","count":2},{"word":"dog","count":1}]}`+"\n")
 	})
 	t.Run("failed", func(t *testing.T) {
-		c.run(t, "start", "hello", "--id", "wrong", "--input", `"no list"`, "--wait").want(t, 1, "", `"wrong" is Failed`, "hello")
+		c.run(t, "start", "wordcount", "--id", "wrong", "--input", `{"dir":"","top":3}`, "--wait").want(t, 1, "", `"wrong" is Failed`, "needs a directory")
 		c.run(t, "wait", "wrong").want(t, 1, "", "Failed")
 	})
 	t.Run("terminated", func(t *testing.T) {

@@ -252,7 +252,7 @@ func TestNoSecretInFilesOrLogs(t *testing.T) {
 			command(key, 0, "raise", "all", "--name", "order", "--data", s.json("bulk event"), "--yes")
 			shown += command(key, 0, "wait", "o1")
 			command(key, 0, "signal", "@safe@1", "put", "--data", `"panic"`)
-			for !strings.Contains(command(key, 0, "entity", "@safe@1"), "panicked") { // which parks it
+			for !strings.Contains(command(key, cli.ExitNotFound, "entity", "@safe@1"), "panicked") { // which parks it
 				time.Sleep(10 * time.Millisecond)
 			}
 			command(key, 0, "let-fail", "@safe@1")

@@ -18,7 +18,7 @@ import (
 // Poison: code and input that harm only the instance that they belong to.
 var (
 	panics    = reprise.NewOrchestrator[reprise.None, int]("poison.panics")
-	explode   = reprise.NewActivity[reprise.None, int]("poison.explode")
+	explode   = reprise.NewActivity[reprise.None, int]("poison.explode", reprise.Retry(1, 0))
 	explodes  = reprise.NewOrchestrator[reprise.None, int]("poison.explodes")
 	loops     = reprise.NewOrchestrator[reprise.None, int]("poison.loops")
 	leak      = reprise.NewActivity[reprise.None, int]("poison.leak")

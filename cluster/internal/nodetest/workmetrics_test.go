@@ -67,7 +67,7 @@ func bindSpread(r *reprise.Registry, _ string) {
 	reprise.Bind(r, spread, func(o *reprise.Orchestration, in spreadInput) (int, error) {
 		var futures []reprise.Future[int]
 		for range in.Count {
-			futures = append(futures, activities[in.Activity].Start(o, 0, reprise.Retry(2, time.Hour)))
+			futures = append(futures, activities[in.Activity].Start(o, 0, reprise.Retry(2, time.Hour), reprise.Timeout(2*time.Hour)))
 		}
 		all, err := reprise.All(o, futures...)
 		return len(all), err
