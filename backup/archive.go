@@ -73,6 +73,9 @@ func (s storage) open(ctx context.Context, e entry) (*archive, error) {
 	if a.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(0)); err != nil {
 		return nil, err
 	}
+	if err := a.unsealSettings(); err != nil {
+		return nil, err
+	}
 	var names []string
 	for _, p := range a.Packs {
 		names = append(names, p.Name)

@@ -203,6 +203,9 @@ func (r *run) copyCut(ctx context.Context) (*manifest, error) {
 		*now = Progress{Of: len(cut.Partitions), Expected: now.Expected, Copied: now.Copied, Stored: now.Stored}
 	})
 	d := newDraft(manifest{ID: r.id, Cluster: r.cluster, Time: began, Cut: cut.Number, FormatLevel: cut.FormatLevel, Settings: cut.Settings, Recipients: r.recipients.Names})
+	if err := r.sealSettings(&d.manifest); err != nil {
+		return nil, err
+	}
 	if err := r.copyAll(ctx, d, cut); err != nil {
 		return nil, err
 	}

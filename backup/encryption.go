@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/agekeys"
 )
 
@@ -114,6 +115,34 @@ func (r *run) appendPage(data, rows []byte) ([]byte, error) {
 		return nil, err
 	}
 	return out.Bytes(), nil
+}
+
+// sealSettings encrypts the settings of an encrypted backup, if they have a secret.
+func (r *run) sealSettings(m *manifest) (err error) {
+	public := cluster.Cut{Settings: m.Settings}.PublicSettings()
+	if len(r.recipients.Names) == 0 || bytes.Equal(public, m.Settings) {
+		return nil
+	}
+	if m.Sealed, err = r.appendPage(nil, m.Settings); err != nil {
+		return fmt.Errorf("encrypt the settings: %w", err)
+	}
+	m.Settings = public
+	return nil
+}
+
+// unsealSettings undoes [run.sealSettings] in memory.
+func (a *archive) unsealSettings() error {
+	if a.Sealed == nil {
+		return nil
+	}
+	compressed, err := a.decrypt(a.Sealed)
+	if err == nil {
+		a.Settings, err = a.decoder.DecodeAll(compressed, nil)
+	}
+	if err != nil {
+		return &DamagedError{Backup: a.ID, Err: fmt.Errorf("%w: decrypt its settings: %w", ErrDamaged, err)}
+	}
+	return nil
 }
 
 // decrypt returns the compressed rows of a stored page.

@@ -88,6 +88,33 @@ func TestEncryptedBackupHidesRows(t *testing.T) {
 	})
 }
 
+func TestEncryptedBackupHidesTheSecret(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const secret = "c2VjcmV0IG9mIHRoZSBrZXlz"
+		key, n, store := newKeyPair(t), newNodes(300), &memory{}
+		n.settings = `{"OtherHubs":{},"Secret":"` + secret + `","Frozen":true}`
+		for _, o := range []Options{{}, {EncryptTo: []string{key.public}, Keep: 1}, {EncryptTo: []string{key.public}}} {
+			n.change(3)
+			report := mustCreate(t, n, store, o)
+			if shown := reveals(t, store, secret); shown == report.Encrypted || !report.Frozen {
+				t.Errorf("the secret is readable: %v; report: %+v", shown, report)
+			}
+			if _, err := Verify(t.Context(), key.unlock(t, store), "", nil); err != nil {
+				t.Error(err)
+			}
+			_, _, err := restore(t.Context(), key.unlock(t, store), "", nil, func(source cluster.RestoreSource) (cluster.Restored, error) {
+				if string(source.Settings) != n.settings {
+					t.Errorf("a restore gets the settings %s", source.Settings)
+				}
+				return cluster.Restored{}, nil
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
 // Backups share packs only if they are for the same keys. That also holds for the packs of an
 // interrupted backup, of which no manifest tells the keys.
 func TestChangeOfRecipients(t *testing.T) {

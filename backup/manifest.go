@@ -49,7 +49,9 @@ type manifest struct {
 	Cut         uint64    `json:"cut"`
 	FormatLevel int       `json:"formatLevel"`
 	// Settings are those of the task hubs. Backups of release 0.1 have none.
-	Settings   json.RawMessage     `json:"settings,omitempty"`
+	Settings json.RawMessage `json:"settings,omitempty"`
+	// Sealed has the encrypted settings, if Settings is only their public part. Programs that ignore it refuse the format level.
+	Sealed     []byte              `json:"sealed,omitempty"`
 	Partitions []manifestPartition `json:"partitions"`
 	Packs      []manifestPack      `json:"packs"` // any order is valid; see incrementsInTurn
 	// Recipients are the public keys for which all packs are encrypted, sorted. A plain backup has none.

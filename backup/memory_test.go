@@ -99,12 +99,13 @@ func (m *memory) Delete(_ context.Context, name string) error {
 
 // nodes is a [Source]: a cluster with a map of rows.
 type nodes struct {
-	mu     sync.Mutex
-	random *rand.Rand
-	live   map[string]string
-	cuts   map[uint64][]entryRow // sorted
-	last   uint64
-	read   func() error // before each page; may be nil
+	settings string // empty: testSettings
+	mu       sync.Mutex
+	random   *rand.Rand
+	live     map[string]string
+	cuts     map[uint64][]entryRow // sorted
+	last     uint64
+	read     func() error // before each page; may be nil
 }
 
 type entryRow struct{ key, value string }
@@ -147,7 +148,7 @@ func (n *nodes) BeginBackup(context.Context) (client.Cut, error) {
 	}
 	slices.SortFunc(rows, func(a, b entryRow) int { return cmp.Compare(a.key, b.key) })
 	n.cuts[n.last] = rows
-	cut := client.Cut{Number: n.last, Cluster: "c1", FormatLevel: 2, Settings: []byte(testSettings)}
+	cut := client.Cut{Number: n.last, Cluster: "c1", FormatLevel: 2, Settings: []byte(cmp.Or(n.settings, testSettings))}
 	for i := range uint32(testPartitions) {
 		slots := client.SlotRange{First: i * history.Slots / testPartitions, Last: (i+1)*history.Slots/testPartitions - 1}
 		cut.Partitions = append(cut.Partitions, client.CutPartition{ID: i + 1, Slots: []client.SlotRange{slots}, Node: "n1", Epoch: 7})

@@ -48,6 +48,16 @@ func (c Cut) Frozen() bool {
 	return json.Unmarshal(c.Settings, &s) == nil && s.Frozen // a restore reports damaged settings
 }
 
+// PublicSettings returns what an encrypted backup may show of the settings. If they have the cluster's secret, that is
+// only enough for [Cut.Frozen].
+func (c Cut) PublicSettings() []byte {
+	var s backups.CutSettings
+	if json.Unmarshal(c.Settings, &s) != nil || len(s.Secret) == 0 { // a restore reports damaged settings
+		return c.Settings
+	}
+	return route.MustJSON(struct{ Frozen bool }{s.Frozen})
+}
+
 // CutPartition says where the state of a partition is held.
 type CutPartition struct {
 	ID    uint32
