@@ -201,7 +201,15 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	p.Note("would %s %d orchestrations; nothing was changed", action, total)
+	var skipped int64
+	if action == history.LetFail {
+		if skipped, err = countNotFailing(ctx, c, f); err != nil {
+			return err
+		}
+	}
+	if p.Note("would %s %d orchestrations; nothing was changed", action, max(total-skipped, 0)); skipped > 0 {
+		p.Note("%d of the %d that fit the filters would be skipped, because they are not parked for a panic", skipped, total)
+	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
 	}
