@@ -44,7 +44,7 @@ func (e *Error) Is(target error) bool {
 }
 
 // CodedError is implemented by error types that are recognized on every node: errors.As
-// restores a value of the type from the history. The code must depend only on the type,
+// restores a value of the type from the history. For that, the code must depend only on the type,
 // because it is also read from a zero value. The codec encodes the fields; JSON only those that
 // are exported:
 //
@@ -56,7 +56,7 @@ func (e *Error) Is(target error) bool {
 // An exported field of type error is restored as a *[RemoteError].
 //
 // An [Activity] that returns such an error has got an answer. That does not hold for the errors of libraries which have
-// this method by chance: types whose code depends on a field, and types that also have ErrorMessage, as those of AWS do.
+// this method by chance: types of other modules whose code varies, and types that also have ErrorMessage, as those of AWS do.
 type CodedError interface {
 	error
 	ErrorCode() string

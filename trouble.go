@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/ownmodule"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -59,10 +60,13 @@ func isUsersCode(code string) bool {
 }
 
 // isForeign reports whether an error has the method of [CodedError] only by chance. Libraries put the code that a server
-// has sent into a field. Only those of AWS also have a type for each code.
+// has sent into a field. Only those of AWS also have a type for each code. The program's own types may have any code.
 func isForeign(e CodedError) (foreign bool) {
 	if _, ofAWS := e.(interface{ ErrorMessage() string }); ofAWS {
 		return true
+	}
+	if ownmodule.Declares(reflect.TypeOf(e)) {
+		return false
 	}
 	defer func() { foreign = recover() != nil || foreign }() // its code needs a field that is nil in a zero value
 	zero, _ := zeroCoded(reflect.TypeOf(e))

@@ -101,11 +101,16 @@ func (*throttling) Error() string        { return "slow down" }
 func (*throttling) ErrorCode() string    { return "ThrottlingException" }
 func (*throttling) ErrorMessage() string { return "slow down" }
 
-// serverError looks like the error of most other libraries.
+// serverError has its code in a field. Inside a struct without a name, it is of no module, and so stands for the error of a library.
 type serverError struct{ Code string }
 
 func (e *serverError) Error() string     { return e.Code }
 func (e *serverError) ErrorCode() string { return e.Code }
+
+type declineCode string
+
+func (c declineCode) Error() string     { return string(c) }
+func (c declineCode) ErrorCode() string { return string(c) }
 
 type outOfStock struct{ Left int }
 
@@ -116,7 +121,7 @@ func TestTroubleIsTriedAgain(t *testing.T) {
 	for name, fail := range (tillFaults{
 		"lost answer":     failsUpTo(2, fmt.Errorf("post to the bank: %w", io.ErrUnexpectedEOF)),
 		"code of AWS":     failsUpTo(2, fmt.Errorf("put: %w", &throttling{})),
-		"code in a field": failsUpTo(2, &serverError{"Busy"}),
+		"code in a field": failsUpTo(2, struct{ *serverError }{&serverError{"Busy"}}),
 		"our own code":    failsUpTo(2, reprise.ErrTimeout),
 		"deadline":        failsUpTo(2, context.DeadlineExceeded),
 		"panic": func(_ context.Context, attempt int) error {
@@ -148,6 +153,8 @@ func TestAnswerIsFinalAndItsUndoIsTriedAgain(t *testing.T) {
 	for name, answer := range map[string]error{
 		"value":         fmt.Errorf("ship: %w", errSoldOut),
 		"type":          &outOfStock{3},
+		"own field":     &serverError{"no_such_street"},
+		"own enum":      declineCode("no_such_street"),
 		"non-retryable": reprise.NonRetryable(errUnavailable),
 	} {
 		t.Run(name, func(t *testing.T) {

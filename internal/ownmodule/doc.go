@@ -1,0 +1,2 @@
+// Package ownmodule tells the types of the running program from those of its libraries.
+package ownmodule
