@@ -81,6 +81,7 @@ func (x *Execution) diverge(decided history.Event) {
 		EventIndex: x.replay.recordedAt + x.replay.cursor,
 		Decided:    history.Describe(decided),
 		Site:       callSite(),
+		OtherOrder: x.replaysOwnEpisode(),
 	}
 	if e.Site == "" {
 		e.Site = endOfProgram
@@ -103,5 +104,11 @@ func (x *Execution) missingDecision() {
 		EventIndex: x.replay.recordedAt + x.replay.cursor,
 		Recorded:   history.Describe(x.replay.recorded[x.replay.cursor]),
 		Site:       x.site,
+		OtherOrder: x.replaysOwnEpisode(),
 	})
+}
+
+// replaysOwnEpisode reports whether the build that runs has recorded the episode that it replays.
+func (x *Execution) replaysOwnEpisode() bool {
+	return x.build.id != 0 && slices.ContainsFunc(x.replay.recorded, func(e history.Event) bool { return e.Build() == x.build.id })
 }

@@ -264,6 +264,7 @@ func (h *Handle) stopForInput(step askedStep, event int, recorded, why string) {
 		Recorded:   recorded,
 		Decided:    history.Describe(history.Event{ID: x.nextID, Body: step.body}) + ", " + why,
 		Site:       cmp.Or(callSite(), endOfProgram),
+		OtherOrder: true,
 	})
 	x.blockForever()
 }

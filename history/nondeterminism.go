@@ -3,6 +3,8 @@ package history
 import (
 	"fmt"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // A NondeterminismError says that the code, replayed against the recorded history, decided
@@ -17,6 +19,9 @@ type NondeterminismError struct {
 	Decided  string
 	// Site is the source line ("file.go:12") where the code decides or waits.
 	Site string
+	// OtherOrder is set if the same program has recorded the step, or if steps have changed places. The release that
+	// started the run may then not help.
+	OtherOrder bool `msgpack:",omitempty" json:",omitempty"`
 }
 
 // BadReleaseRecipe is the page that tells how to get out of a [NondeterminismError].
@@ -24,6 +29,9 @@ const BadReleaseRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/
 
 // WaysOut is the hint for a person that goes with a [NondeterminismError].
 const WaysOut = "run the old release on one node, or put the change behind a patch marker (o.Patched), or give the new code a version; see " + BadReleaseRecipe
+
+// WaysOutOfOrder is [WaysOut] for [NondeterminismError].OtherOrder.
+const WaysOutOfOrder = "sort the keys of maps, and let the code ask for the recorded steps first, in their order; see " + reason.OrderRecipe
 
 func (e *NondeterminismError) Error() string {
 	side := func(s string) string {

@@ -22,7 +22,7 @@ func aboutReleases(id history.InstanceID, f Facts) (all []string) {
 
 // onExcluded names the connected releases from which a canary or a withdrawal keeps a run that its code has parked.
 func (a advisor) onExcluded(c history.Cause, f Facts) (all []Advice) {
-	ofCode := []reason.Code{reason.Mismatch, reason.Panicked, reason.OperationPanicked, reason.UnknownField, reason.Misfit, reason.LacksLocal, reason.Stuck, reason.Unrecordable}
+	ofCode := []reason.Code{reason.Mismatch, reason.OtherOrder, reason.Panicked, reason.OperationPanicked, reason.UnknownField, reason.Misfit, reason.LacksLocal, reason.Stuck, reason.Unrecordable}
 	if c.Kind != history.WaitsForCode || !slices.Contains(ofCode, codeOf(c)) {
 		return nil
 	}

@@ -288,6 +288,8 @@ func aboutParked(c history.Cause) []string {
 	switch reason.Code(c.Code) {
 	case reason.Mismatch:
 		return []string{"The code no longer asks for the steps that this run has recorded. Usually a deployment has changed it."}
+	case reason.OtherOrder:
+		return []string{"The code asks for its steps in another order than this run has recorded, or with other inputs."}
 	case reason.UnknownField:
 		return []string{fmt.Sprintf("The stored data has the field %q, but the type in the running code does not. No data is lost.", c.Subject)}
 	}

@@ -79,6 +79,12 @@ const (
 	NotCompleted   Code = "not-completed"
 )
 
+// OtherOrder is a [Mismatch] of code that does not repeat itself, or whose steps have changed places.
+const OtherOrder Code = "other-order"
+
+// OrderRecipe is the page that tells how to get out of [OtherOrder].
+const OrderRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/develop/versioning.md#change-the-order-of-a-list"
+
 // OperationPanicked is [Panicked] for an entity.
 const OperationPanicked Code = "operation-panicked"
 
@@ -110,6 +116,12 @@ var table = []row{
 		{Text: "Run the release that started it on at least one {host}. It continues there at once, unless a canary or a withdrawal keeps it from that release"},
 		{Text: "Then deploy your change so that only new runs get it, with a patch (o.Patched in Go) or a new version; see {recipe}"},
 		{"Write a test that fails until the code fits", "repro"},
+	}},
+	{code: OtherOrder, within: Mismatch, person: true, advice: []Advice{
+		{"If the code ranges over a map, sort the keys. For this run, let it first visit the keys that its history has, in that order", "history"},
+		{Text: "If a release has changed the order of a list, deploy the old order, and sort only behind a patch (o.Patched)"},
+		{Text: "If an input has a random value or a setting, any new build continues the run. Take such values from o.NewID or an activity; see " + OrderRecipe},
+		{"Or end this run, and start one for the rest of its work", "terminate"},
 	}},
 	{code: StateMismatch, decodes: true, label: "nondeterministic", person: true, advice: []Advice{
 		{Text: "Run a release that can decode the state on at least one {host}, with the keys that its codec needs. The operations continue there at once"},

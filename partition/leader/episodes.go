@@ -456,6 +456,9 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	case errors.As(j.err, &unfit):
 		p := parkedBy(in, partition.Nondeterministic, unfit)
 		p.Recorded, p.Decided, p.Site = reason.BriefStep(unfit.Recorded), reason.BriefStep(unfit.Decided), unfit.Site
+		if unfit.OtherOrder {
+			p.Why = reason.OtherOrder.With()
+		}
 		return ep.parking.parkAfter(j, p)
 	case errors.Is(j.err, partition.ErrUnsupported):
 		return ep.parking.parkAfter(j, parkedBy(in, partition.Unrecordable, j.err))

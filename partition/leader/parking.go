@@ -212,6 +212,9 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 // parkedText says why an instance is parked. If its code does not fit, a second line names the ways out.
 func parkedText(r *partition.Record) string {
 	p := r.Parked
+	if p.Why.Code == reason.OtherOrder {
+		return p.Reason + "\n" + history.WaysOutOfOrder
+	}
 	if p.Cause == partition.Nondeterministic && r.Worker == nil && !history.InstanceID(p.Name).IsEntity() {
 		return p.Reason + "\n" + history.WaysOut
 	}
