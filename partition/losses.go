@@ -13,7 +13,7 @@ type Losses struct {
 	Level int
 	// Ran is how long the attempt had run at its last loss; 0: not known.
 	Ran time.Duration
-	// Programs are those in which it has run alone. While it awaits a repair, they are those that could run it.
+	// Programs are those in which it has run alone. While it awaits a repair or has a long back-off, they are those that could run it.
 	Programs []string
 
 	// Running is the level at which a node may run the attempt now; 0: none does, or that is not recorded.

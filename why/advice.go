@@ -174,7 +174,15 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case c.OnWorker && c.State == history.ActivityQueued:
 		first = a.seeWorkers("Wait until other activities return, or start more workers, or let each one run more")
 	}
+	if c.State == history.ActivityBacksOff {
+		return []Advice{first, a.retryAll(c), byHand, {"Or let it fail", a.command("resolve", task, "--failure", "TEXT")}}
+	}
 	return []Advice{first, byHand}
+}
+
+// retryAll follows the advice to retry an activity.
+func (a advisor) retryAll(c history.Cause) Advice {
+	return Advice{"Or do that in all orchestrations", a.command("retry", nil, "--waits-for", history.Wait{Kind: c.Kind, Target: c.Target}.String())}
 }
 
 func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
@@ -188,7 +196,7 @@ func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
 		return []Advice{
 			{Text: fmt.Sprintf("If activity %q has a bug, deploy a repair; it is tried again at once. If the error is the answer of a service, give it a code with reprise.NewError", c.Target)},
 			{"If the cause is gone, try it again", a.command("retry", task)},
-			{"Or do that in all orchestrations", a.command("retry", nil, "--waits-for", history.Wait{Kind: c.Kind, Target: c.Target}.String())},
+			a.retryAll(c),
 			{"Or give the activity its result by hand", a.command("resolve", task, "--result", "JSON")},
 			{"Or let it fail", a.command("resolve", task, "--failure", "TEXT")},
 		}

@@ -24,6 +24,24 @@ func (ac *activities) beginRepairWait(a *attempt) {
 	ac.repairs.any = true
 }
 
+// longBackOff is from which length a new program ends a default back-off, too.
+const longBackOff = time.Minute
+
+// beginDefaultBackOff is beginRepairWait for a long back-off, unless the service has asked for it.
+func (ac *activities) beginDefaultBackOff(a *attempt, next time.Time, f *history.Failure) {
+	if a.row.Losses.Any() { // the programs are those that it may have ended
+		return
+	}
+	if a.row.Losses.Programs = nil; next.Sub(ac.now) >= longBackOff && f.RetryAfter() == 0 {
+		ac.beginRepairWait(a)
+	}
+}
+
+// inLongBackOff reports whether beginDefaultBackOff has noted the programs for the present wait.
+func (ac *activities) inLongBackOff(row *partition.Activity) bool {
+	return len(row.Losses.Programs) > 0 && !row.Losses.Any() && row.Retry.IsDefault() && row.NextAttempt.After(ac.now)
+}
+
 func (ac *activities) programsOf(hub history.TaskHub, row *partition.Activity) []string {
 	if ac.cfg.ActivityPrograms == nil {
 		return nil
@@ -52,7 +70,7 @@ func (ac *activities) searchRepairs() (err error) {
 // wakeIfRepaired ends the wait of an activity that has a new program. So does the end of a rollout: all attempts may
 // have gone to the program that has left.
 func (ac *activities) wakeIfRepaired(addr partition.Address, id int32, row *partition.Activity) {
-	if !row.AwaitsRepair() || history.TellsOfUnencodedOutput(row.LastFailure) {
+	if !row.AwaitsRepair() && !ac.inLongBackOff(row) || history.TellsOfUnencodedOutput(row.LastFailure) {
 		return
 	}
 	now, before := ac.programsOf(addr.Hub, row), row.Losses.Programs

@@ -150,6 +150,8 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	}
 	if next.Equal(history.UntilRepair) {
 		ac.beginRepairWait(a)
+	} else if a.row.Retry.IsDefault() {
+		ac.beginDefaultBackOff(a, next, f)
 	}
 	ac.endIfFailed(ac.retract(a))
 	ac.noteFailed(a, f, next)

@@ -23,6 +23,7 @@ import (
 // troubledShop is a shop whose charge fails in the program "bad", unless the bank is back.
 type troubledShop struct {
 	shopFleet
+	backsOff   bool // it asks for no short waits
 	bankIsBack atomic.Bool
 	attempts   atomic.Int32
 }
@@ -30,6 +31,9 @@ type troubledShop struct {
 func (s *troubledShop) fill(r *reprise.Registry, program string) *reprise.Registry {
 	reprise.Bind(r, shopCharge, func(context.Context, string) (string, error) {
 		if s.attempts.Add(1); program == "bad" && !s.bankIsBack.Load() {
+			if s.backsOff {
+				return "", errors.New("503")
+			}
 			return "", reprise.RetryAfter(errors.New("503"), time.Millisecond) // a day of three nodes takes too long
 		}
 		return program, nil
@@ -117,4 +121,38 @@ func TestTroubleWaitsForAReleaseOrAJob(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReleaseEndsALongBackOff(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		s, program := &troubledShop{shopFleet: shopFleet{testCluster: w}, backsOff: true}, "bad"
+		w.configure = func(c *cluster.Config) { c.Program = program }
+		w.bind = func(r *reprise.Registry, _ string) { s.fill(r, program) }
+		start := func() {
+			w.start("n1", 1)
+			w.ready()
+			time.Sleep(10 * time.Second)
+		}
+		start()
+		w.launch(w.nodes["n1"], startOf(shopOrder.Name(), "order", "ordinary"))
+		for s.attempts.Load() < 9 { // it then waits for more than four minutes
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Second)
+		answer, err := w.nodes["n1"].Why(s.within(time.Minute), refOf("order"))
+		if text := fmt.Sprint(answer.Advice); err != nil || !strings.Contains(text, "--waits-for") || !strings.Contains(text, "--failure") {
+			t.Errorf("why: %s, %v", text, err)
+		}
+		for _, c := range []struct {
+			program  string
+			attempts int32
+		}{{"bad", 9}, {"repaired", 10}} {
+			w.crash("n1")
+			program = c.program
+			if start(); s.attempts.Load() != c.attempts {
+				t.Fatalf("%d attempts after a start of the %s program, want %d", s.attempts.Load(), program, c.attempts)
+			}
+		}
+		s.allEndIn("repaired", refOf("order"))
+	})
 }
