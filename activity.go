@@ -52,10 +52,10 @@ func (a Activity[In, Out]) Name() string { return a.plain.name }
 // Start schedules the activity and returns a future of its output. Options override those
 // of [NewActivity].
 func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption) Future[Out] {
-	return Future[Out]{a.plain.start(o, in, reflect.TypeFor[In](), opts)}
+	return Future[Out]{a.plain.start(o, in, reflect.TypeFor[In](), reflect.TypeFor[Out](), opts)}
 }
 
-func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []ActivityOption) *future {
+func (a *activity) start(o *Orchestration, in any, inType, outType reflect.Type, opts []ActivityOption) *future {
 	name, options := a.name, a.options
 	options.apply(opts)
 	o.registry.defaults.complete(name, &options)
@@ -76,6 +76,9 @@ func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []A
 		return f
 	}
 	all := &attempts{o: o, future: f, next: options.retries.byHandler(o), about: history.CodeRetry{Kind: history.WaitsForActivity, Name: name}}
+	if !isOurs(name) {
+		all.out = outType
+	}
 	if all.next != nil && options.task.AtMostOnce {
 		all.next = all.next.atMostOnce(o)
 	}
@@ -122,7 +125,7 @@ func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []A
 func (a Activity[In, Out]) Call(o *Orchestration, in In, opts ...ActivityOption) (Out, error) {
 	// Start and Await would copy a into this frame. The goroutine of an orchestrator would then outgrow its first
 	// stack when it decodes the output; see batch.GrowStack.
-	f := a.plain.start(o, in, reflect.TypeFor[In](), opts)
+	f := a.plain.start(o, in, reflect.TypeFor[In](), reflect.TypeFor[Out](), opts)
 	return valueOf[Out](f, f.await(o))
 }
 

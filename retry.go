@@ -3,6 +3,7 @@ package reprise
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -171,6 +172,8 @@ type attempts struct {
 	waits   bool            // whether current is a wait
 	// about says what is tried, and how the last attempt failed.
 	about history.CodeRetry
+	// out is the type that a result from outside must fit; nil: there is no such check.
+	out reflect.Type
 	// retriedAfter is after how long the leader may replace an attempt that still runs; 0: never.
 	retriedAfter time.Duration
 	// total is the [ScheduleToClose] of an activity's first attempt. If a handler retries, the leader knows only single ones.
@@ -236,7 +239,7 @@ func (a *attempts) ended(p *engine.Promise) {
 		return
 	}
 	if p.Failure == nil {
-		a.succeed(p.Result)
+		a.takeResult(p)
 		return
 	}
 	a.queueAge = max(a.queueAge, p.QueueAge)
@@ -249,7 +252,7 @@ func (a *attempts) ended(p *engine.Promise) {
 				a.about.Failures++
 			}
 			if wait.repair {
-				a.awaitRepair()
+				a.awaitRepair(history.AwaitRepair, func(*engine.Promise) { a.attempt() })
 			} else {
 				a.future.decide(func() { a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) }) })
 				a.o.h.AllowJitter(a.current, wait.jitter)

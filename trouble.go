@@ -81,19 +81,47 @@ func (a *attempts) retriesLocalTrouble(attempt int, f *history.Failure, err erro
 	return Retries{policy: history.DefaultRetry}.inCode(a.o)(attempt, f, err)
 }
 
-// awaitRepair is the wait of a local activity that has used up its attempts.
-func (a *attempts) awaitRepair() {
+// takeResult ends the call with a result. But one from outside is a message, so if it does not fit, the call waits for
+// another one. The activity does not run again: the sender has said that its work is done.
+func (a *attempts) takeResult(p *engine.Promise) {
+	why, refused := "", false
+	if a.out != nil {
+		why, refused = a.o.h.RefusesResult(p, func() *history.Failure {
+			_, err := a.o.tryMessage("output of "+a.future.what, p.Result, a.out)
+			return FailureOf(a.o.codec, err)
+		})
+	}
+	if !refused {
+		a.succeed(p.Result)
+		return
+	}
+	if a.future.trail.unclear = true; a.future.ending {
+		a.fail(a.o.errorOf(&history.Failure{Message: "the result from outside does not fit: " + why, MayHaveActed: true}))
+		return
+	}
+	result := p.Result
+	a.waits, a.about.LastFailure = true, why
+	a.awaitRepair(history.AwaitResult, func(p *engine.Promise) { // it may fit the type of a new release
+		p.Result, p.FromOutside = result, true
+		a.takeResult(p)
+	})
+	a.report(a.count, history.UntilRepair)
+	a.keepInDoubt()
+}
+
+// awaitRepair lets the call wait for an outcome by hand. repaired is called instead after a new release or a retry.
+func (a *attempts) awaitRepair(policy *history.RetryPolicy, repaired func(*engine.Promise)) {
 	ended := func(p *engine.Promise) {
 		switch {
 		case p.Failure == nil: // an operator has resolved it
-			a.succeed(p.Result)
+			a.takeResult(p)
 		case p.Failure.Type == history.FailureRepaired:
-			a.attempt()
+			repaired(p)
 		default:
 			a.fail(a.finalError(p.Failure, a.o.errorOf(p.Failure)))
 		}
 	}
-	task := &history.TaskScheduled{Name: a.about.Name, Retry: history.AwaitRepair}
+	task := &history.TaskScheduled{Name: a.about.Name, Retry: policy}
 	a.o.h.Unlist(task) // the attempts may have acted, and not this task
 	a.future.decide(func() { a.current = a.o.h.Schedule(task, ended) })
 }

@@ -54,7 +54,8 @@ func (x *Execution) apply(e history.Event) {
 		x.start(b)
 	case *history.TaskCompleted:
 		if p := x.pending[b.TaskID]; p != nil {
-			p.Repeated = x.hasStrays(e)
+			note := x.readNote(e)
+			p.Repeated, p.FromOutside = len(note.Strays) > 0, note.FromOutside
 		}
 		x.noteOldKey(b.TaskID, e)
 		x.settle(b.TaskID, activityPromise, b.Result, nil)

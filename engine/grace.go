@@ -56,10 +56,13 @@ func (x *Execution) childEnded(e history.Event, id int32, result history.Payload
 }
 
 // hasStrays reports whether the success of an activity says that an earlier function may still run.
-func (x *Execution) hasStrays(e history.Event) bool {
+func (x *Execution) hasStrays(e history.Event) bool { return len(x.readNote(e).Strays) > 0 }
+
+// readNote returns the note of an event. One that is malformed stops the execution.
+func (x *Execution) readNote(e history.Event) history.Note {
 	note, err := e.Note()
 	if err != nil {
 		x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
 	}
-	return len(note.Strays) > 0
+	return note
 }

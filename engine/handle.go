@@ -28,6 +28,8 @@ type Promise struct {
 	Strays []history.Stray
 	// Repeated is true if an activity has succeeded, and the function of an earlier attempt may still run.
 	Repeated bool
+	// FromOutside is true if a client has sent the result of an activity. A replay may not know that.
+	FromOutside bool
 	// Changed is true if an operation in a critical section is known to have changed its entity.
 	Changed bool
 	// QueueAge is that of a child that has failed in a queue.

@@ -44,9 +44,12 @@ func skipName(p *Promise) string {
 }
 
 // nextSkip returns the name of the next recorded decision if that is a skip, and otherwise "".
-func (x *Execution) nextSkip() string {
+func (x *Execution) nextSkip() string { return x.nextPatchWith(history.SkipPatch) }
+
+// nextPatchWith returns the name of the next recorded decision if that is a patch with this beginning, and otherwise "".
+func (x *Execution) nextPatchWith(beginning string) string {
 	if r := &x.replay; r.cursor < len(r.recorded) {
-		if p, ok := r.recorded[r.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, history.SkipPatch) {
+		if p, ok := r.recorded[r.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, beginning) {
 			return p.Patch
 		}
 	}
@@ -69,11 +72,16 @@ func (x *Execution) whySkip(p *Promise) (_ *history.Failure, patch string) {
 	if failure == nil {
 		return nil, ""
 	}
+	return failure, patchWithReason(name, failure)
+}
+
+// patchWithReason completes the name of a patch with why a value does not fit.
+func patchWithReason(name string, failure *history.Failure) string {
 	cause := failure
 	if len(failure.Inner) == 1 { // the outer text only adds the name, which may fill the patch
 		cause = failure.Inner[0]
 	}
-	return failure, history.Shorten(name+cause.Text(), history.MaxPatchNameBytes-len("…"))
+	return history.Shorten(name+cause.Text(), history.MaxPatchNameBytes-len("…"))
 }
 
 // recordSkip records that the promise skips what it has received, and replies to an update.

@@ -125,6 +125,8 @@ func (b *TaskScheduled) describe(l *line) {
 	l.quoted("", b.Name).quoted("version", b.Version).payload("input", b.Input)
 	if b.Retry != nil && b.Retry.MaxAttempts == EndlessAttempts {
 		l.word("attempts=endless")
+	} else if b.Retry.AwaitsResult() {
+		l.word("awaits-result")
 	} else if b.Retry.AwaitsRepair() {
 		l.word("awaits-repair")
 	} else if b.Retry != nil && !b.Retry.IsDefault() {

@@ -158,8 +158,11 @@ func (c Cause) WithCode() Cause {
 	return c
 }
 
-// AwaitsRepair reports whether an activity has used up its attempts; see [DefaultAttempts].
-func (c Cause) AwaitsRepair() bool { return c.Code == string(reason.KeepsFailing) }
+// AwaitsRepair reports whether an activity has used up its attempts (see [DefaultAttempts]), or [Cause.AwaitsResult].
+func (c Cause) AwaitsRepair() bool { return reason.Code(c.Code).Is(reason.KeepsFailing) }
+
+// AwaitsResult reports whether an activity has got a result from outside that does not fit. LastFailure says why.
+func (c Cause) AwaitsResult() bool { return c.Code == string(reason.WrongResult) }
 
 // MayLetFail reports whether an instance is parked instead of failing, so that [LetFail] applies to it.
 func (c Cause) MayLetFail() bool {

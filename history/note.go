@@ -93,6 +93,8 @@ type Note struct {
 	// Key is the end of an activity's idempotency key after a rewind, for its undo. It is set on the first decision of a
 	// saga's step that has no [StepKey], and on an outcome that an operator has taken from another step.
 	Key string
+	// FromOutside is set on a [TaskCompleted] whose result a client has sent, by a token or by hand.
+	FromOutside bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -265,7 +267,7 @@ func (n Note) Extra() []byte {
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
-		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys))
+		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -313,6 +315,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Text(c, &n.Key)
 	pack.Binary(c, &n.LostKeys)
 	c.Bool(&n.MoreLostKeys)
+	c.Bool(&n.FromOutside)
 }
 
 // bodyField stores a body that may be nil.

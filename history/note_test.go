@@ -57,6 +57,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb18280100dc0023c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c3":                 {Overrun: true},
 		"a2bb18290100dc0024c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c3":               {Changed: true},
 		"a2bb18300100dc0028c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c3a16bc40101c3": {Generated: true, Key: "k", LostKeys: []byte{1}, MoreLostKeys: true},
+		"a2bb182e0100dc0029c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c200c00090c2a0c2909000c2c200c2c2c2a0c0c2c3":     {FromOutside: true},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                                           {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}

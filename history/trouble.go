@@ -42,13 +42,15 @@ var UntilRepair = time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)
 // defaultWaits spreads [DefaultAttempts] over a day.
 var defaultWaits = RetryPolicy{First: time.Second, Backoff: 2, MaxInterval: 80 * time.Minute}
 
-// Two policies have no number of attempts. Do not change them.
+// Three policies have no number of attempts. Do not change them.
 var (
 	// DefaultRetry repeats only trouble. A leader of release 0.6 makes one attempt.
 	DefaultRetry = &RetryPolicy{}
 	// AwaitRepair is for a task that no host gets. It stands for a local activity that waits for a repair, because only
 	// a pending task can be woken or resolved. A repair ends it with [FailureRepaired]. It needs [RepairLevel].
 	AwaitRepair = &RetryPolicy{MaxAttempts: -1}
+	// AwaitResult is an [AwaitRepair] for an activity that has got a result from outside which does not fit.
+	AwaitResult = &RetryPolicy{MaxAttempts: -2}
 )
 
 // FailureRepaired is the type with which a task with [AwaitRepair] tells the code to try again.
@@ -60,7 +62,12 @@ const RepairLevel = 8
 // IsDefault reports whether p is [DefaultRetry]. It returns false for nil.
 func (p *RetryPolicy) IsDefault() bool { return p != nil && p.MaxAttempts == 0 }
 
-// AwaitsRepair reports whether p is [AwaitRepair]. It returns false for nil.
+// AwaitsResult reports whether p is [AwaitResult]. It returns false for nil.
+func (p *RetryPolicy) AwaitsResult() bool {
+	return p != nil && p.MaxAttempts == AwaitResult.MaxAttempts
+}
+
+// AwaitsRepair reports whether p is [AwaitRepair] or [AwaitResult]. It returns false for nil.
 func (p *RetryPolicy) AwaitsRepair() bool { return p != nil && p.MaxAttempts < 0 }
 
 // nextByDefault is [RetryPolicy.Next] for [DefaultRetry].

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -25,6 +26,14 @@ func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, a
 
 // AwaitsRepair reports whether a pending activity has used up its attempts; see [history.DefaultAttempts].
 func (a *Activity) AwaitsRepair() bool { return a.NextAttempt.Equal(history.UntilRepair) }
+
+// WhyRepair returns the reason of an activity that [Activity.AwaitsRepair].
+func (a *Activity) WhyRepair() reason.Code {
+	if a.Retry.AwaitsResult() {
+		return reason.WrongResult
+	}
+	return reason.KeepsFailing
+}
 
 // ScheduleRetry schedules the next attempt of a pending activity after the attempt with
 // this fence failed. It returns the timers that were armed.

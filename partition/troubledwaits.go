@@ -168,7 +168,7 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 			why := reason.Of(err).Or(reason.ActivityUnbound)
 			t.Code, t.Subject = string(why.Code), detail(why.Subject)
 		case x.AwaitsRepair():
-			t.Title, t.Code = reason.KeepsFailing.Title(fmt.Sprintf("activity %q", x.Name)), string(reason.KeepsFailing)
+			t.Title, t.Code = x.WhyRepair().Title(fmt.Sprintf("activity %q", x.Name)), string(x.WhyRepair())
 			t.Detail = detail(x.LastFailure)
 			for _, r := range rec.Retries {
 				if r.Decision == id {

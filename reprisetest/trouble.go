@@ -42,6 +42,8 @@ func (w *watchdog) trouble(ctx context.Context, id history.InstanceID, depth int
 			if err := w.trouble(ctx, history.InstanceID(c.Target), depth+1); err != nil {
 				return err
 			}
+		case c.AwaitsResult() && w.n.panics.blocksCall(ctx, id):
+			return fmt.Errorf("activity %q of %q has got a result that does not fit, and waits for client.Resolve: %s", c.Target, id, c.LastFailure)
 		case keepsFailing && w.n.panics.blocksCall(ctx, id) && w.hasNoEnd(ctx, in, *c.Task):
 			return fmt.Errorf("activity %q of %q keeps failing; attempt %d: %s\n%s%s", c.Target, id, c.Attempt-1, c.LastFailure, codeHint, w.n.panics.hint())
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // textOf says what an event means.
@@ -53,6 +54,9 @@ func textOf(body history.Body, about topic) string {
 		}
 		if _, reason, ok := history.SkipsEvent(b); ok {
 			return "event skipped: " + reason
+		}
+		if why, ok := strings.CutPrefix(b.Patch, patches.RefusedResult); ok {
+			return "result refused: " + why
 		}
 		if history.EditionOf(b) > 0 {
 			return "rules of the run recorded"

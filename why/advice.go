@@ -146,6 +146,13 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case history.ActivityBacksOff:
 		first = Advice{"Repair what makes it fail. Then wait, or end the back-off", a.command("retry", task)}
 	case history.ActivityHeld:
+		if c.AwaitsResult() {
+			return []Advice{
+				{"Give it a result that fits", a.command("resolve", task, "--result", "JSON")},
+				{Text: "Or, if the result is right, deploy an orchestrator whose type fits it"},
+				{"Or let it fail", a.command("resolve", task, "--failure", "TEXT")},
+			}
+		}
 		return a.onHeldActivity(c, task)
 	case history.ActivitySuspect:
 		first.Text = "Wait: it goes on by itself, unless it is the one that ends the process"

@@ -259,6 +259,9 @@ func details(c history.Cause, f Facts) (all []string) {
 	case history.WaitsForEvent, history.WaitsForUpdate: // perhaps the sender has the wrong name
 		all = aboutUntaken(f.Untaken)
 	case history.WaitsForActivity:
+		if c.AwaitsResult() {
+			return []string{fmt.Sprintf("It has got a result from outside that does not fit: %q.", c.LastFailure), "The activity does not run again."}
+		}
 		if strings.HasPrefix(c.LastFailure, history.FailureNoKey) { // it begins with the type
 			all = append(all, "Its function was not called: "+strings.TrimPrefix(c.LastFailure, history.FailureNoKey+": ")+".")
 		} else if c.LastFailure != "" {

@@ -110,6 +110,10 @@ func (s scene) run() (all []history.Event, _ error) {
 		if len(all) == 0 && !s.seed.IsZero() {
 			arrived[1].Extra = s.seed.Extra()
 		}
+		if last := &arrived[len(arrived)-1]; len(s.outsideResults) > 0 && last.Body.Kind() == history.KindTaskCompleted {
+			last.Body.(*history.TaskCompleted).Result, s.outsideResults = s.outsideResults[0], s.outsideResults[1:]
+			last.Extra = history.Note{FromOutside: true}.Extra()
+		}
 		episode, err := x.Run(arrived)
 		if all = slices.Concat(all, arrived, episode.Decided); err != nil || x.Ended() {
 			return all, err

@@ -33,6 +33,8 @@ type scene struct {
 	refusal      string             // of the first start
 	overrun      *history.Failure
 	seed         history.Seed
+
+	outsideResults []history.Payload // which clients send for the activities
 }
 
 func (s scene) registry(options ...reprise.RegistryOption) *reprise.Registry {
@@ -169,6 +171,10 @@ var scenes = map[string]scene{
 
 	patches.RequestKey: {marker: true, seed: history.Seed{1}, result: history.Payload(`{"Status":200,"URL":"http://127.0.0.1/charge"}`), code: func(o *reprise.Orchestration) error {
 		return errorOf(durablehttp.Call(o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge/" + o.NewID()}))
+	}},
+	patches.RefusedResult: {marker: true, outsideResults: []history.Payload{history.Payload(`"one"`), history.Payload("2")}, code: func(o *reprise.Orchestration) error {
+		n, err := reprise.NewActivity[int, int]("count").Call(o, 1)
+		return errors.Join(err, show(o, n))
 	}},
 	patches.Edition: {marker: true, code: func(o *reprise.Orchestration) error {
 		return show(o, map[bool]int{true: 1, false: 2}[oldruns.HasOldRules(o)])

@@ -54,6 +54,7 @@ const (
 	CodecError     = "reprise.codec-error"
 	DefaultVersion = "reprise.default-version"
 	RequestKey     = "reprise.request-key: "
+	RefusedResult  = "reprise.refused-result: "
 )
 
 // Row describes a correction or a marker.
@@ -122,4 +123,5 @@ var Table = map[string]Row{
 	CodecError:     {0, 0, "the codec has failed; package codecs has the forms"},
 	DefaultVersion: {0, 0, "the run continues with the default version of its orchestrator"},
 	RequestKey:     {8, 0, "the idempotency key of a durable HTTP call follows"},
+	RefusedResult:  {8, 0, "a result from outside did not fit; its task and the reason follow"},
 }

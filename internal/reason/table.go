@@ -54,6 +54,7 @@ const (
 	NoLabels        Code = "no-labels"
 	ActivityDrained Code = "activity-drained"
 	KeepsFailing    Code = "keeps-failing"
+	WrongResult     Code = "wrong-result"
 )
 
 // Why an activity or a turn is in a queue.
@@ -211,6 +212,7 @@ var table = []row{
 	{code: NoLabels, within: ActivityUnbound, texts: []string{"*that binds it has the labels %s"}, person: true},
 	{code: ActivityDrained, within: ActivityUnbound, texts: []string{"*it can run only on drained nodes: %s"}, person: true},
 	{code: KeepsFailing, texts: []string{"it keeps failing, and waits for a new release, a retry or a result by hand"}, title: "%s keeps failing, and waits for a repair", person: true},
+	{code: WrongResult, within: KeepsFailing, texts: []string{"it has got a result from outside that does not fit, and waits for another one"}, title: "%s has got a result that does not fit", person: true},
 
 	{code: Idle, title: "%s shows no sign of life", person: true, advice: []Advice{
 		{Text: "The next attempt waits until the function returns, so let it pass its context to all that it calls. To end this attempt, restart its {host}. If the work is only slow, wait: its result counts"},

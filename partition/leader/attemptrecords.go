@@ -77,14 +77,18 @@ func (ac *activities) addAttempts(a *attempt, outcome history.Body) {
 	}
 }
 
-// noteEarlierFunction says in the success of an activity that an earlier attempt may still run, as on a host that is
-// cut off. A failure says so with MayHaveActed.
-func (ac *activities) noteEarlierFunction(a *attempt, outcome *history.Event) error {
-	if !a.row.MayHaveActed || outcome.Body.Kind() != history.KindTaskCompleted {
+// noteSuccess says in the success of an activity whether a client has sent it, and whether an earlier attempt may still
+// run, as on a host that is cut off. A failure says the latter with MayHaveActed.
+func (ac *activities) noteSuccess(a *attempt, m *message) error {
+	outcome := &m.Event
+	fromOutside := m.request != nil && a.instance.record.Worker == nil && ac.cfg.formatLevel() >= history.RepairLevel
+	if !a.row.MayHaveActed && !fromOutside || outcome.Body.Kind() != history.KindTaskCompleted {
 		return nil
 	}
 	note, err := outcome.Note()
-	note.Strays = []history.Stray{{Instance: a.instance.ref.ID}}
+	if note.FromOutside = fromOutside; a.row.MayHaveActed {
+		note.Strays = []history.Stray{{Instance: a.instance.ref.ID}}
+	}
 	outcome.Extra = note.Extra()
 	return err
 }

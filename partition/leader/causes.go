@@ -218,7 +218,7 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 		return
 	}
 	if a.AwaitsRepair() {
-		describeRepairWait(c)
+		describeRepairWait(c, a)
 		return
 	}
 	c.Overdue = rd.cfg.Dispatcher.Overdue(a.Name)

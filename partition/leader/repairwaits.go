@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -110,9 +109,10 @@ func (ac *activities) recoverForLocal(ref InstanceRef, id int32, row *partition.
 }
 
 // describeRepairWait completes the cause of an activity that waits for a repair.
-func describeRepairWait(c *history.Cause) {
-	c.State, c.Reason, c.Until = history.ActivityHeld, reason.KeepsFailing.Text(), time.Time{}
-	setCode(c, reason.KeepsFailing.With())
+func describeRepairWait(c *history.Cause, row *partition.Activity) {
+	why := row.WhyRepair().With()
+	c.State, c.Reason, c.Until = history.ActivityHeld, why.Text(), time.Time{}
+	setCode(c, why)
 }
 
 // maxFailing bounds the tasks in a [Forecast].

@@ -178,7 +178,7 @@ func (ac *activities) fail(a *attempt, f *history.Failure) error {
 
 // finish sends the outcome of an activity to its instance.
 func (ac *activities) finish(a *attempt, m *message) error {
-	if err := ac.noteEarlierFunction(a, &m.Event); err != nil {
+	if err := ac.noteSuccess(a, m); err != nil {
 		return err
 	}
 	ac.addAttempts(a, m.Event.Body)

@@ -206,6 +206,10 @@ func Restart(in leader.Instance, f RestartFacts) history.Preview {
 
 func (s *consequences) ofRetry(f leader.Forecast) {
 	a, when := f.Activity, "now"
+	if a.AwaitsResult() {
+		s.add("The result that %q has got is checked again. The activity does not run.", a.Target)
+		return
+	}
 	if a.AwaitsRepair() {
 		s.add("Attempt %d of %q begins now. If it keeps failing, it waits again after %d attempts.", a.Attempt, a.Target, history.DefaultAttempts)
 		s.add("An earlier attempt may have had its effect. All attempts have the same idempotency key.")

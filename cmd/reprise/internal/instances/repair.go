@@ -79,7 +79,8 @@ func ResolveCommand(p *cli.Program) *cobra.Command {
 TASK is the activity's number, which "reprise history" prints after #. The activity may
 run, or wait for anything. An attempt that runs is canceled, and its result is ignored.
 A failure is final: there is no other attempt. The call is refused (exit code 5) if the
-activity has ended.
+activity has ended. If the result does not fit its Go type, the step waits for another one,
+and "reprise why" says so.
 
 With the ID of an entity and no TASK, it does the same with the next operation of an
 entity that is quarantined because its code may end the process, or that waits because
@@ -89,7 +90,7 @@ The filters must include --waits-for activity:NAME. They resolve only the activi
 this name that have failed, and wait for their next attempt or for a repair.`,
 		Example: `  reprise resolve order-42 3 --result '{"Text":"paid by transfer"}'
   reprise resolve order-42 3 --failure "the bank has closed the account"
-  reprise resolve --waits-for activity:mail.send --result null`,
+  reprise resolve --waits-for activity:mail.send --failure "the provider is gone"`,
 		Args: m.orID(taskOrHeld(history.InstanceID.IsEntity), cli.NoArguments),
 	}
 	t.Flags(cmd)
