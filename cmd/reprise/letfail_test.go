@@ -15,7 +15,7 @@ func TestDryRunOfLetFailCountsOnlyPanics(t *testing.T) {
 	exits(t, cli.ExitOK, "start split --id panics --input 1")
 	exits(t, cli.ExitOK, "raise panics guests --data 0")
 	exits(t, cli.ExitOK, "start unknown --id unbound")
-	for strings.TrimSpace(try(t, "", "count", "--waits-for", "code").stdout) != "2" {
+	for !strings.Contains(exits(t, cli.ExitOK, "count --waits-for code -o json"), "2") {
 		time.Sleep(10 * time.Millisecond)
 	}
 	got := try(t, "", "let-fail", "--waits-for", "code", "--dry-run").stderr
