@@ -194,6 +194,7 @@ func (c *EntityCode) lossOf(state history.Payload, value any, older bool) (renam
 	case trip.Opaque || trip.None:
 		return false, errors.New("the code does not know a part of the state")
 	default:
-		return trip.AddsField(), fmt.Errorf("the code does not know field %q of the state", field)
+		_, renamed = trip.AddedField()
+		return renamed, fmt.Errorf("the code does not know field %q of the state", field)
 	}
 }

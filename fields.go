@@ -2,7 +2,6 @@ package reprise
 
 import (
 	"bytes"
-	"errors"
 	"reflect"
 	"strings"
 
@@ -58,8 +57,12 @@ func (c *fieldCheck) lossInTrip(stored history.Payload, value any, rule fields.R
 	if !lost {
 		return false, err
 	}
-	why := unknownField(field)
-	return trip.AddsField(), &PayloadError{c.what, why.Mark(errors.New(why.Text()))}
+	missing, renamed := trip.AddedField()
+	if !isCustom(c.codec) { // the plan also knows the fields that an encoding omits
+		plain := plainOf(c.codec, stored)
+		missing, renamed = c.plan.MissingBeside(plain, field), renamed || c.plan.Scan(plain).Stray != ""
+	}
+	return renamed, &PayloadError{c.what, unknownField(field, missing)}
 }
 
 // roundTrip encodes the value of a payload again. It returns only transient errors, and then a trip without a loss.
@@ -86,9 +89,12 @@ func roundTrip(c Codec, what string, stored history.Payload, value any) (trip fi
 	return trip, nil
 }
 
-func unknownField(name string) reason.Reason {
-	const maxBytes = 64
-	return reason.UnknownField.With(strings.ToValidUTF8(history.Shorten(name, maxBytes), "?"))
+// unknownField is [reason.Dropping] with names that fit into the last failure of an activity.
+func unknownField(name, missing string) error {
+	const maxBytes, maxOfBoth = 64, 90
+	short := func(s string, n int) string { return strings.ToValidUTF8(history.Shorten(s, n), "?") }
+	name = short(name, maxBytes)
+	return reason.Dropping(name, short(missing, maxOfBoth-len(name)))
 }
 
 // dropsField reports whether an error is from [fieldCheck.loss], and not transient.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 
@@ -25,10 +24,13 @@ var (
 	errNotUTF8 = errors.New("a text is not UTF-8")
 )
 
+// customStatus names that value in errors.
+const customStatus = "custom status"
+
 // fit returns a *[PayloadError] unless the value to which into points stands for the payload from which it was decoded.
 //
 // With a check, the value is passed on or stored again, so it must lose no field that counts by the rule. Without one, the
-// payload may have extra fields, and may lack some, but not both.
+// payload may have extra fields, and may lack some, but not both. In any case, some field of an object must reach its struct.
 func fit(c Codec, what string, p history.Payload, into any, check *fieldCheck, rule fields.Rule) (err error) {
 	switch into.(type) {
 	case *None, *Raw, *Outcome:
@@ -60,19 +62,30 @@ func fit(c Codec, what string, p history.Payload, into any, check *fieldCheck, r
 	case check != nil && found.MayDrop && len(p) > 0:
 		_, err = check.lossInTrip(p, v.Interface(), rule)
 	case check == nil && found.Unknown != "":
-		why := unknownField(found.Unknown)
-		err = decodeError(what, into, why.Mark(fmt.Errorf("the field %q is unknown, and %q is missing", why.Subject, found.Missing)))
+		err = decodeError(what, into, unknownField(found.Unknown, found.Missing))
 	case check == nil && custom && plan.MayLack(v):
 		var renamed bool
 		if renamed, err = fieldCheckOf(c, v.Type(), what).lossInTrip(p, v.Interface(), fields.NonEmpty); !renamed && dropsField(err) {
 			err = nil
 		}
 	}
-	if err == nil && found.BadText {
+	switch {
+	case err != nil:
+		return err
+	case found.Stray != "":
+		return &PayloadError{what, strayField{unknownField(found.Stray, plan.MissingBeside(plain, found.Stray))}}
+	case found.Gap != "":
+		return decodeError(what, into, errors.New(found.Gap))
+	case found.BadText:
 		return decodeError(what, into, errNotUTF8)
 	}
-	return err
+	return nil
 }
+
+// strayField is the error for [fields.Findings].Stray. Unlike other unknown fields, older histories may have it.
+type strayField struct{ error }
+
+func (e strayField) Unwrap() error { return e.error }
 
 // decodeWhole decodes a payload that must [fit].
 func decodeWhole(c Codec, what string, p history.Payload, into any, check *fieldCheck) error {
@@ -94,7 +107,8 @@ func (o *Orchestration) readStored(what string, p history.Payload, into any, che
 		}
 		misfit = fit(o.codec, what, p, into, check, rule)
 	}
-	if misfit != nil && (strict && !belongsToReprise(what) || err == nil && (dropsField(misfit) || codecs.IsTransient(misfit))) {
+	_, stray := errors.Unwrap(misfit).(strayField)
+	if misfit != nil && (strict && !belongsToReprise(what) || err == nil && (dropsField(misfit) && !stray || codecs.IsTransient(misfit))) {
 		o.parkAt(what, misfit)
 	}
 	return misfit != nil, err
@@ -134,9 +148,9 @@ func parkAtNewValue(c Codec, what string, err error) {
 }
 
 // checkEncoded returns what JSON has lost of v in data. An orchestrator waits instead, except in a query. The fields of an
-// error are not checked: its text and its code arrive in any case.
+// error are not checked: its text and its code arrive in any case. Nor is a custom status, which is only shown.
 func checkEncoded(s codecs.Scope, what string, v any, data history.Payload) error {
-	if v == nil || s.Unseen || isCustom(s.Codec) {
+	if v == nil || s.Unseen || what == customStatus || isCustom(s.Codec) {
 		return nil
 	}
 	texts := data.Encrypted() || bytes.Contains(data, []byte(`\ufffd`)) // only a byte that is not UTF-8 is escaped so
@@ -169,5 +183,5 @@ func plainOf(c Codec, p history.Payload) history.Payload {
 }
 
 // belongsToReprise reports whether a value belongs to code of Reprise itself, such as durable HTTP. No release of the user could
-// repair that, so nothing waits for one.
+// repair that, so nothing waits for one. A run still waits at an unknown field: a newer release of Reprise knows that.
 func belongsToReprise(what string) bool { return strings.Contains(what, ` "reprise.`) }

@@ -144,7 +144,7 @@ func (o *Orchestration) Now() time.Time { return o.h.ReadClock() }
 //
 // The value stays after the orchestration has ended, but not after it continues as new.
 func (o *Orchestration) SetCustomStatus(v any) error {
-	p, err := EncodePayload(o.codec, "custom status", v)
+	p, err := EncodePayload(o.codec, customStatus, v)
 	if err != nil {
 		return err
 	}

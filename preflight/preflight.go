@@ -55,6 +55,10 @@ func hintFor(m replay.Mismatch) string {
 	}
 	switch why := reason.Of(m.Err); {
 	case why.Code == reason.UnknownField:
+		if missing, _ := reason.ReadDropping(m.Err.Error()); missing != "" {
+			return fmt.Sprintf("if %q is the new name of %q, give it the tag `json:%[2]q`; only if the stored value may be lost, add this line to its struct: _ struct{} `reprise:%[3]q`",
+				missing, why.Subject, "ignore="+why.Subject)
+		}
 		return fmt.Sprintf("keep the field %q, or, if it may be dropped, add this line to its struct: _ struct{} `reprise:%q`", why.Subject, "ignore="+why.Subject)
 	case why.Code == reason.Misfit:
 		return "let the type take the stored value too, for example with a pointer or a method UnmarshalJSON"

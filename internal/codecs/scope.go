@@ -156,7 +156,7 @@ type Error struct {
 func NewError(c envelope.AnyCodec, doing string, err error) *Error {
 	why := ReasonOf(err)
 	if why.Code == reason.UnknownField { // the codec works, and the name of a field is no secret
-		return &Error{Reason: "it does not " + doing + ", because " + why.Text(), Why: why}
+		return &Error{Reason: "it does not " + doing + ", because " + carrierIn(err).Error(), Why: why}
 	}
 	if why.Code == reason.Misfit {
 		return &Error{Reason: "it does not " + doing + ", because " + why.Text() + ": " + publicText(c, err), Why: why}
@@ -184,6 +184,17 @@ func reasonIn(err error) (why reason.Reason) {
 		why = cmp.Or(why, reasonIn(inner))
 	}
 	return why
+}
+
+// carrierIn returns the error from which [reasonIn] has its reason, if that is not [reason.NoKey].
+func carrierIn(err error) reason.Carrier {
+	c, _ := err.(reason.Carrier)
+	for _, inner := range guard.Unwrap(err) {
+		if c == nil {
+			c = carrierIn(inner)
+		}
+	}
+	return c
 }
 
 // Error implements error.

@@ -36,6 +36,9 @@ func hiddenIn(t reflect.Type, addressable bool, seen map[place]bool) reflect.Typ
 		if t.PkgPath() == "sync" { // a lock is no data
 			return nil
 		}
+		if t.PkgPath() == "net/url" && t.Name() == "URL" { // few have a user, and [Plan.Lost] finds those
+			return nil
+		}
 	default:
 		return nil
 	}

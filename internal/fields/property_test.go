@@ -156,8 +156,10 @@ func TestAnswersAgreeWithARealRoundTrip(t *testing.T) {
 			trip, d := RoundTrip{Before: Read(payload).json, After: Read(again).json}, Declare(older, false)
 			finds := func(rule Rule, d *Declared) bool { _, found := trip.Loss(rule, d); return found }
 			refuses := finds(NonEmpty, d)
+			whole := PlanOf(newer).Scan(payload)
 			fit, _ := own.Takes(Read(payload))
 			for problem, occurs := range map[string]bool{
+				"a value does not fit its own type": whole != Findings{MayDrop: whole.MayDrop},
 				"the code misses a loss":            lost && !g.quiet && !(refuses && finds(NonEmpty, nil)),
 				"an older release misses a loss":    lost && !(finds(NonNull, d) && finds(NonNull, nil)),
 				"the code refuses what it keeps":    refuses && !lost && !g.loud,

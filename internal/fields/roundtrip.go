@@ -28,10 +28,9 @@ func (t RoundTrip) Loss(rule Rule, d *Declared) (field string, lost bool) {
 	return missingField(t.After, t.Before, rule, d)
 }
 
-// AddsField reports whether the payload lacks a field of the code. Together with a loss, that suggests a renaming.
-func (t RoundTrip) AddsField() bool {
-	_, added := missingField(t.Before, t.After, everything, nil)
-	return added
+// AddedField returns a field of the code that the payload lacks. Together with a loss, that suggests a renaming.
+func (t RoundTrip) AddedField() (field string, added bool) {
+	return missingField(t.Before, t.After, everything, nil)
 }
 
 // AddsValue reports whether decoding has made a value that the payload lacks, as a migration does. Code that merely

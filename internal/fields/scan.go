@@ -2,7 +2,9 @@ package fields
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,6 +18,10 @@ type Findings struct {
 	// Unknown is the first field that the type lacks, in an object that lacks the type's field Missing.
 	// That is what a renaming or a typo looks like.
 	Unknown, Missing string
+	// Stray is the first field of an object of which no field reaches its struct.
+	Stray string
+	// Gap says where decoding has made up a zero, or has cut a list.
+	Gap string
 	// BadText is set if a string was not UTF-8, so that it has other characters now.
 	BadText bool
 }
@@ -27,9 +33,34 @@ func (p *Plan) Scan(data []byte) Findings {
 	return s.Findings
 }
 
+// MissingBeside returns a field of the type that the JSON lacks where it has an unknown one, or "". It prefers one
+// that is not optional.
+func (p *Plan) MissingBeside(data []byte, unknown string) string {
+	s := scanner{rest: data, asked: unknown}
+	s.value(p, nil)
+	return s.answer
+}
+
 type scanner struct {
 	Findings
-	rest []byte
+	rest          []byte
+	asked, answer string // of [Plan.MissingBeside]
+}
+
+func (s *scanner) noteGap(format string, args ...any) {
+	if s.Gap == "" {
+		s.Gap = fmt.Sprintf(format, args...)
+	}
+}
+
+// takesNull reports whether null may stand for a value of the type. Otherwise encoding/json just leaves it zero.
+func (p *Plan) takesNull() bool {
+	switch p.t.Kind() {
+	case reflect.Pointer, reflect.Interface, reflect.Slice, reflect.Map:
+		return true
+	}
+	pointer := reflect.PointerTo(p.t)
+	return p.t.Size() == 0 || p.is&isOwn != 0 && (pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[json.Unmarshaler]()))
 }
 
 // peek skips space and separators, and returns the next byte. At the end, that closes whatever is open.
@@ -90,10 +121,17 @@ func (s *scanner) value(p *Plan, ignored []string) {
 		if p != nil && p.is != isAny {
 			part, s.MayDrop = p.elem, s.MayDrop || p.t.Kind() == reflect.Array
 		}
+		items := 0
 		for s.rest = s.rest[1:]; s.more(); s.value(part, ignored) {
-			if first == '{' {
+			if items++; first == '{' {
 				s.noteText(p, s.text())
 			}
+			if part != nil && s.peek() == 'n' && !part.takesNull() {
+				s.noteGap("an item is null; use a pointer if it may be")
+			}
+		}
+		if p != nil && p.t.Kind() == reflect.Array && items != p.t.Len() {
+			s.noteGap("a list has %d items instead of %d", items, p.t.Len())
 		}
 	default:
 		end := 0
@@ -114,6 +152,7 @@ func (s *scanner) object(p *Plan, ignored []string) {
 	}
 	var room [32]bool
 	seen, unknown := append(room[:0], make([]bool, len(p.members))...), ""
+	reached, asked := false, false
 	for s.rest = s.rest[1:]; s.more(); {
 		name := nameIn(s.text())
 		i, known := p.byName[string(name)]
@@ -121,20 +160,54 @@ func (s *scanner) object(p *Plan, ignored []string) {
 			i = slices.IndexFunc(p.members, func(m member) bool { return !m.lost && strings.EqualFold(m.name, string(name)) })
 		}
 		if i >= 0 {
-			seen[i] = true
-			s.value(p.members[i].plan, ignored)
+			m := &p.members[i]
+			if s.peek() != 'n' || m.plan.takesNull() {
+				seen[i], reached = true, true
+			} else if !m.optional { // for the others, null is like no field
+				seen[i] = true
+				s.noteGap("the field %q is null; use a pointer or omitzero if it may be", m.name)
+			}
+			s.value(m.plan, ignored)
 			continue
 		}
+		asked = asked || s.asked != "" && s.asked == string(name)
+		reached = reached || isListed(ignored, string(name))                                       // an earlier form of the struct had it
 		if s.MayDrop = true; unknown == "" && s.peek() != 'n' && !ignores(ignored, string(name)) { // null says nothing
 			unknown = string(name)
 		}
 		s.value(nil, nil)
 	}
-	for i := 0; i < len(seen) && unknown != "" && s.Unknown == ""; i++ {
-		if m := p.members[i]; !seen[i] && !m.lost && !m.optional {
-			s.Unknown, s.Missing = unknown, m.name
+	if reached && unknown == "" && !asked {
+		return
+	}
+	required, optional := p.unseen(seen)
+	if asked {
+		s.answer = cmp.Or(s.answer, required, optional)
+	}
+	if unknown != "" && required != "" && s.Unknown == "" {
+		s.Unknown, s.Missing = unknown, required
+	}
+	switch {
+	case reached:
+	case unknown != "" && cmp.Or(required, optional) != "":
+		s.Stray = cmp.Or(s.Stray, unknown)
+	case required != "":
+		s.noteGap("an object has no field of its type, such as %q; use omitzero if that may be missing", required)
+	}
+}
+
+// unseen returns the first members of each sort that an object lacks.
+func (p *Plan) unseen(seen []bool) (required, optional string) {
+	for i, m := range p.members {
+		switch {
+		case seen[i] || m.lost:
+		case m.optional:
+			optional = cmp.Or(optional, m.name)
+		default:
+			required = cmp.Or(required, m.name)
 		}
 	}
+	return required, optional
 }
 
 func nameIn(quoted []byte) []byte {
@@ -147,5 +220,9 @@ func nameIn(quoted []byte) []byte {
 }
 
 func ignores(ignored []string, name string) bool {
-	return slices.ContainsFunc(ignored, func(one string) bool { return one == "*" || strings.EqualFold(one, name) })
+	return slices.Contains(ignored, "*") || isListed(ignored, name)
+}
+
+func isListed(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(one string) bool { return strings.EqualFold(one, name) })
 }

@@ -69,6 +69,20 @@ func match(form, text string) (subject string, ok bool) {
 	return subject, ok && ends && !quotesError && (hasSubject || subject == "")
 }
 
+// ReadDropping reads a text for [UnknownField], whose stored and sent forms have room only for the unknown field.
+// missing is that of [Dropping]. inMessage is set if the field counts only because another release declares it.
+func ReadDropping(text string) (missing string, inMessage bool) {
+	if m := missingField.FindStringSubmatch(text); m != nil {
+		missing = m[1]
+	}
+	return missing, unreadMessage.MatchString(text)
+}
+
+var (
+	missingField  = regexp.MustCompile(`"([^"]+)" is missing, and the code would drop the field "`)
+	unreadMessage = regexp.MustCompile(`it does not read the (?:event|update) "`)
+)
+
 // ReadMismatch reads the text of a row for [Mismatch] that has no fields.
 func ReadMismatch(text string) (recorded, decided, site string) {
 	const says, does, at = " the history says: ", "; the code does: ", " (at "

@@ -111,6 +111,16 @@ type markedError struct {
 func (e *markedError) Why() Reason   { return e.why }
 func (e *markedError) Unwrap() error { return e.error }
 
+// Dropping returns the error for [UnknownField]. missing is a field of the type that the value lacks, so that it may
+// be the new name; it may be empty. The text ends with that of the reason, as earlier releases expect.
+func Dropping(field, missing string) error {
+	why := UnknownField.With(field)
+	if missing == "" {
+		return why.Mark(errors.New(why.Text()))
+	}
+	return why.Mark(fmt.Errorf("%q is missing, and %s", missing, why.Text()))
+}
+
 // Unwrapped returns the text of an error from where the reason begins, without what other nodes have put before it.
 func (c Code) Unwrapped(text string) string { return text[max(strings.Index(text, c.Text()), 0):] }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise"
@@ -250,5 +251,21 @@ func TestAReadKeepsTheBytesOfAUsersCodec(t *testing.T) {
 		if b := punch(c, false, []byte(state), "read").Batch(); string(b.State) != state || len(b.Results) != 1 || b.Results[0].Failure != nil {
 			t.Errorf("%s has become %s; results %+v", state, b.State, b.Results)
 		}
+	}
+}
+
+// Even an operation that only reads would see a zero.
+func TestARenamedFieldOfAStateHoldsEachOperation(t *testing.T) {
+	type account struct {
+		Amount int `json:",omitempty"`
+	}
+	r := reprise.NewRegistry()
+	read := reprise.NewOperation[reprise.None, int](reprise.NewEntity[account]("card"), "read")
+	reprise.Bind(r, read, func(_ *reprise.EntityContext, s *account, _ reprise.None) (int, error) { return s.Amount, nil })
+	code, _ := r.Entity("card")
+	run := code.Begin(reprise.EntityInfo{Entity: "@card@a", Fit: history.FitFully}, []byte(`{"Points":3000}`))
+	doAlone(run, "read", "")
+	if unfit := run.Unfit(); unfit == nil || !strings.HasSuffix(unfit.Error(), `"Amount" is missing, and the code would drop the field "Points"`) {
+		t.Errorf("got %v", unfit)
 	}
 }

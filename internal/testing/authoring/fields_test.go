@@ -64,19 +64,19 @@ func TestAnActivityDropsNoField(t *testing.T) {
 		t.Fatal(err)
 	}
 	for input, field := range map[string]string{
-		`{"cents":1,"Discount":5}`:                           "Discount",
-		`{"items":[{"Item":"a"},{"Item":"b","Size":"L"}]}`:   "Size",
-		`{"ByTax":{"Note":{"Percent":1,"Zone":"eu"}}}`:       "Zone",
-		`{"Tax":{"Percent":0,"Zone":"eu"}}`:                  "Zone",
-		`{"Paid":true}`:                                      "Paid",
-		`{"Lines":[{"Item":"a"}]}`:                           "Lines",
-		`{"Color":"red"}`:                                    "Color", // only lines may drop it
-		`{"Hook":{"ID":1,"sender":"x"},"Discount":5}`:        "Discount",
-		`{"CENTS":1, "Discount":0, "Gift":null, "Tags":[]}`:  "",
-		`{"cents":0,"At":"0001-01-01T00:00:00Z"}`:            "",
-		`{"note":"x","old_name":1,"By":"me"}`:                "",
-		`{"items":[{"Item":"a","Color":"red","Note":"x"}]}`:  "",
-		`{"Hook":{"sender":{"ID":2}},"Extra":{"Any":[1,2]}}`: "",
+		`{"cents":1,"Discount":5}`:                                  "Discount",
+		`{"items":[{"Item":"a"},{"Item":"b","Size":"L"}]}`:          "Size",
+		`{"ByTax":{"Note":{"Percent":1,"Zone":"eu"}}}`:              "Zone",
+		`{"Tax":{"Percent":0,"Zone":"eu"}}`:                         "Zone",
+		`{"Paid":true}`:                                             "Paid",
+		`{"Lines":[{"Item":"a"}]}`:                                  "Lines",
+		`{"Color":"red"}`:                                           "Color", // only lines may drop it
+		`{"Hook":{"ID":1,"sender":"x"},"Discount":5}`:               "Discount",
+		`{"CENTS":1, "Discount":0, "Gift":null, "Tags":[]}`:         "",
+		`{"cents":0,"At":"0001-01-01T00:00:00Z"}`:                   "",
+		`{"note":"x","old_name":1,"By":"me"}`:                       "",
+		`{"items":[{"Item":"a","Color":"red","Note":"x"}]}`:         "",
+		`{"Hook":{"ID":1,"sender":{"ID":2}},"Extra":{"Any":[1,2]}}`: "",
 	} {
 		for _, c := range []reprise.Codec{reprise.JSON, encrypting, &spellCodec{}} {
 			payload, _ := c.Encode(json.RawMessage(input))
@@ -243,9 +243,10 @@ func TestWhatCountsAsADroppedField(t *testing.T) {
 		input, want string
 	}{
 		{refusedField[taxRate], `{"Exempt":{"alice":{}}}`, "Exempt"}, // a set
-		{refusedField[taxRate], `{"Exempt":{},"Valid":{"From":"0001-01-01T00:00:00Z"}}`, ""},
+		{refusedField[taxRate], `{"Percent":1,"Exempt":{},"Valid":{"From":"0001-01-01T00:00:00Z"}}`, ""},
 		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Zone":"eu"}]}`, "Zone"},
-		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Zone":""}]}`, ""},
+		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Percent":0,"Zone":""}]}`, ""},
+		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Zone":""}]}`, "Zone"}, // nothing reaches the struct
 		{refusedField[reprise.None], `"tenant-7"`, "*"},
 		{refusedField[reprise.None], `[7]`, "*"},
 		{refusedField[reprise.None], `""`, ""},

@@ -101,12 +101,61 @@ func TestARenamedFieldOfAResultParksEveryRun(t *testing.T) {
 			}
 			for _, fits := range []*reprise.Registry{
 				reading[struct{ Tax int }](&seen, option), reading[struct{ Price, Tax, Fee int }](&seen, option), reading[ignoring](&seen, option),
-				reading[struct{ Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
+				reading[struct{ Tax, Fee *int }](&seen, option), reading[reprise.None](&seen, option), reading[reprise.Raw](&seen, option),
 			} {
 				if _, err := advanceWith(atLevel(8), fits, past); err != nil {
 					t.Errorf("%T at level %d: %v", codec, level, err)
 				}
 			}
+		}
+	}
+}
+
+// fitsOnlyBefore checks that a result parks a new run, but not the replay of a history in which the code has gone on.
+func fitsOnlyBefore[T any](t *testing.T, result, want string) {
+	t.Helper()
+	var seen string
+	r := reading[T](&seen)
+	if _, err := resultAt(8, r, history.Payload(result)); err == nil || !strings.Contains(err.Error(), want) || seen != "" {
+		t.Errorf("%s: the code has seen %q, %v", result, seen, err)
+	}
+	past, err := resultAt(7, r, history.Payload(result))
+	first := seen
+	if seen = ""; err == nil {
+		_, err = advanceWith(atLevel(8), r, past, numberIs("1"))
+	}
+	if err != nil || seen != first {
+		t.Errorf("%s: the replay has seen %q instead of %q, %v", result, seen, first, err)
+	}
+}
+
+func TestDecodingMakesUpNoZero(t *testing.T) {
+	type approval struct{ Approved bool }
+	type optional struct {
+		Approved bool `json:"approved,omitempty"`
+	}
+	type webhook struct {
+		_        struct{} `reprise:"ignore=*"`
+		Approved bool
+	}
+	fitsOnlyBefore[optional](t, `{"is_approved":true}`, `"approved" is missing, and the code would drop the field "is_approved"`)
+	fitsOnlyBefore[optional](t, `{"approved":null,"is_approved":true}`, `"is_approved"`)
+	fitsOnlyBefore[map[string]optional](t, `{"a":{"is_approved":true}}`, `"is_approved"`)
+	fitsOnlyBefore[approval](t, `{}`, `no field of its type, such as "Approved"`)
+	fitsOnlyBefore[webhook](t, `{"is_approved":true}`, `"Approved"`)
+	fitsOnlyBefore[approval](t, `{"approved":null}`, `"Approved" is null`)
+	fitsOnlyBefore[struct{ At time.Time }](t, `{"At":null}`, `"At" is null`)
+	fitsOnlyBefore[[]int](t, `[1,null]`, "an item is null")
+	fitsOnlyBefore[struct{ N [2]int }](t, `{"N":[1,2,3]}`, "3 items instead of 2")
+	fitsOnlyBefore[[2]int](t, `[1]`, "1 items instead of 2")
+
+	var seen string
+	for result, r := range map[string]*reprise.Registry{
+		`{}`: reading[optional](&seen), `{"approved":null}`: reading[optional](&seen), `{"approved":true,"id":1}`: reading[optional](&seen),
+		`{"id":1}`: reading[struct{}](&seen), `{"P":null,"id":1}`: reading[struct{ P *int }](&seen), `[null]`: reading[[]json.RawMessage](&seen),
+	} {
+		if _, err := resultAt(8, r, history.Payload(result)); err != nil {
+			t.Errorf("%s: %v", result, err)
 		}
 	}
 }
