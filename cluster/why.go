@@ -90,7 +90,7 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	in.Causes = n.causesWithDrains(history.WorkOf(ref.Hub, in.Name, in.Version), in.Causes)
 	n.addQueuePositions(ctx, ref, in.Causes)
 	return why.Facts{
-		Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Sections: in.Sections, OnWorker: in.OnWorker, Quiet: in.Quiet, Workers: in.Workers,
+		Name: in.Name, Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Sections: in.Sections, OnWorker: in.OnWorker, Quiet: in.Quiet, Workers: in.Workers,
 		Canary: n.layouts.Hub(ref.Hub).Canary, GoWorkers: n.goWorkersOf(history.WorkOf(ref.Hub, in.Name, in.Version)),
 		Canceling: !in.CancelRequested.IsZero(), Deadline: in.Deadline, Release: in.Release, OtherReleases: in.OtherReleases, KeptForCheck: in.KeptForCheck,
 		Earlier: in.Earlier, HasDroppedEvents: in.HasDroppedEvents,

@@ -39,7 +39,7 @@ func (j Jitter) Most(wait time.Duration) time.Duration {
 // MostJitter returns the longest time that may be added to the wait from now to next, which [RetryPolicy.Next] has
 // returned. Jitter may exceed MaxInterval, because all waits end there; it never exceeds Total.
 func (p *RetryPolicy) MostJitter(first, now, next time.Time) time.Duration {
-	if next.Equal(UntilRepair) {
+	if IsRepairWait(next) {
 		return 0
 	}
 	most := p.Jitter.Most(next.Sub(now))

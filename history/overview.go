@@ -46,6 +46,7 @@ const (
 	TroubleCanary    = "canary"    // the canary, which Name names, has stopped itself or is misnamed; Count is 1
 	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity
 	TroubleLock      = "lock"      // a long wait for a locked entity
+	TroubleSkipped   = "skipped"   // orchestrations have skipped an event that did not fit, and still wait for it
 	TroubleHeld      = "held"      // work waits for a paused queue or a held limiter, which Name names
 	TroubleDropped   = "dropped"   // a release has dropped fields of entities' states, or of an activity's input
 	TroubleToCheck   = "check"     // orchestrations have named a [StepToCheck] in the last 7 days

@@ -21,6 +21,8 @@ type Untaken struct {
 	More int64 `json:"more,omitempty"`
 	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it has not seen it.
 	Skipped string `json:"skipped,omitempty"`
+	// Outstanding is set in an [Episode] for a skipped event, until the code takes another one with its name.
+	Outstanding bool `json:"-" msgpack:"-"`
 	// Replaced is set if it came to an earlier run, which a start has replaced. Its data is gone.
 	Replaced bool `json:"replaced,omitempty"`
 }
@@ -63,14 +65,15 @@ func (u Untaken) String() string {
 	return text
 }
 
-// fields has Skipped only in lists of skipped ones, which earlier releases do not read.
+// fields has Skipped only in lists of skipped ones, which earlier releases do not read. Outstanding needs format level 8.
 func (u *Untaken) fields(c *pack.Codec) {
-	c.Array(pack.Count(4, u.Skipped != ""), 4, 5)
+	c.Array(pack.Count(4, u.Skipped != "", u.Outstanding), 4, 5, 6)
 	pack.Text(c, &u.Name)
 	c.Bool(&u.Update)
 	c.Time(&u.Arrived)
 	pack.Number(c, &u.Bytes)
 	pack.Text(c, &u.Skipped)
+	c.Bool(&u.Outstanding)
 }
 
 // Unseen is a set of the events and updates in a history. It names each by how many newer ones of its kind there are.

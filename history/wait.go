@@ -36,11 +36,13 @@ const (
 	WaitsForCheck WaitKind = 17
 	// WaitsForDecision is that of a run that has parked after a rewind; see [Guard]. Lists have this kind.
 	WaitsForDecision WaitKind = 18
+	// WaitsForResend is a [WaitsForEvent] whose last event did not fit, and was skipped. Only lists have this kind.
+	WaitsForResend WaitKind = 19
 )
 
 var waitKinds = []string{
 	"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn",
-	"unlock", "message", "leader", "cancel", "queue", "check", "decision",
+	"unlock", "message", "leader", "cancel", "queue", "check", "decision", "resend",
 }
 
 // String returns the name of the kind, as filters have it.
@@ -74,10 +76,10 @@ func ParseWait(text string) (Wait, error) {
 	i := slices.Index(waitKinds, kind)
 	if i <= 0 || WaitKind(i) >= WaitsForTurn && WaitKind(i) < WaitsForQueue {
 		return Wait{}, fmt.Errorf("%q is nothing that an instance can wait for; use one of %s", text,
-			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, decision")
+			"event:NAME, resend:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, decision")
 	}
 	w := Wait{WaitKind(i), target}
-	switch needs := w.Kind <= WaitsForActivity || w.Kind == WaitsForEntity || w.Kind == WaitsForLock || w.Kind == WaitsForQueue; {
+	switch needs := w.Kind <= WaitsForActivity || w.Kind == WaitsForEntity || w.Kind == WaitsForLock || w.Kind == WaitsForQueue || w.Kind == WaitsForResend; {
 	case needs && target == "":
 		return Wait{}, fmt.Errorf("%q needs a name, such as %q", text, kind+":NAME")
 	case !needs && target != "":

@@ -99,7 +99,7 @@ func (f *Findings) Overview() history.Overview {
 
 var worstFirst = []string{
 	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleDecision, history.TroubleCapacity, history.TroublePreflight, history.TroubleCanary,
-	history.TroubleActivity, history.TroubleLock, history.TroubleHeld, history.TroubleDropped, history.TroubleToCheck, history.TroubleFailed, history.TroubleSignal, history.TroubleEvent, history.TroubleSuspended, history.TroubleUnchecked,
+	history.TroubleActivity, history.TroubleLock, history.TroubleSkipped, history.TroubleHeld, history.TroubleDropped, history.TroubleToCheck, history.TroubleFailed, history.TroubleSignal, history.TroubleEvent, history.TroubleSuspended, history.TroubleUnchecked,
 }
 
 // SortTroubles puts the worst kind first, and within a kind the largest group.
@@ -115,7 +115,7 @@ func (f *Findings) qualify(t *history.Trouble) {
 	switch {
 	case t.Filter.Failure != "":
 		t.Exact = t.Exact && !t.AtLeast
-	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock || t.Kind == history.TroubleHeld:
+	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock || t.Kind == history.TroubleHeld || t.Kind == history.TroubleSkipped:
 		t.AtLeast = t.AtLeast || f.Unchecked > 0
 		t.Exact = !t.AtLeast && t.Count == f.Waits[t.Filter.WaitsFor]
 	case t.Filter.WaitsFor == history.WaitsForCode.String() && !t.Entities, t.Kind == history.TroubleDecision:

@@ -200,6 +200,7 @@ func stored() map[string][2][]byte {
 			inForce: []history.StepToCheck{{Step: "book", TaskID: 3, Cause: history.NotUndone}}, lastNamed: at(1), listedDay: dateOf(at(1)),
 		}}).Encode()},
 		"home":        {anAddress.RecordKey(), (&Record{Name: "order", Home: "v2"}).Encode()},
+		"outstanding": {anAddress.RecordKey(), (&Record{Name: "order", Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Skipped: "no number", Outstanding: true}}}).Encode()},
 		"taken-until": {anAddress.RecordKey(), (&Record{Name: "order", rewoundUpdates: at(1)}).Encode()},
 		"unseen":      {anAddress.RecordKey(), (&Record{Name: "order", unseenUpdates: history.Unseen{0x10}}).Encode()},
 		"outbox-kept": {rows.PieceKey(outboxKey(7, 9, 258), 0), rows.PieceValue(1, (&OutboxMessage{Hub: "default", To: "order-1", Event: event(&history.EventRaised{Name: "paid"}), KeepDropped: true}).Encode())},

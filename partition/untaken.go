@@ -47,6 +47,16 @@ func (r *Record) Inherited() []history.Untaken {
 	return all
 }
 
+// OutstandingEvent returns the last event with a name, if the code has skipped that.
+func (r *Record) OutstandingEvent(name string) (history.Untaken, bool) {
+	for _, u := range r.Skipped {
+		if u.Outstanding && history.EventName(u.Name) == history.EventName(name) {
+			return u, true
+		}
+	}
+	return history.Untaken{}, false
+}
+
 // endsWithoutCode reports whether the turn ends the instance, and nothing counts that its code may have done in it.
 func (t Turn) endsWithoutCode() bool {
 	return t.Episode.Completion() != nil && (t.ByServer || t.Episode.Decided[0].ID == history.NoID)

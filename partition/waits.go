@@ -37,6 +37,9 @@ func ReadWaits(r Reader, a Address, rec *Record) ([]history.Wait, error) {
 	}
 	for _, name := range rec.Awaits {
 		add(history.WaitsForEvent, name)
+		if _, ok := rec.OutstandingEvent(name); ok {
+			add(history.WaitsForResend, name)
+		}
 	}
 	for _, name := range rec.Updates {
 		add(history.WaitsForUpdate, name)

@@ -14,12 +14,14 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/worker"
 )
 
 func TestAResultThatCannotBeEncodedIsNotRepeated(t *testing.T) {
-	for _, options := range [][]reprise.ActivityOption{nil, {reprise.Retry(3, time.Second)}, {reprise.AtMostOnce()}} {
+	for _, options := range [][]reprise.ActivityOption{nil, {reprise.Retry(3, time.Second)}, {reprise.AtMostOnce()}, {reprise.Local()}, {reprise.Local(), reprise.Retry(3, time.Second)}} {
 		synctest.Test(t, func(t *testing.T) {
 			var calls atomic.Int32
 			r, rate, order := reprise.NewRegistry(), reprise.NewActivity[int, float64]("rate", options...), reprise.NewOrchestrator[int, float64]("order")
@@ -38,9 +40,38 @@ func TestAResultThatCannotBeEncodedIsNotRepeated(t *testing.T) {
 			if err != nil || !strings.Contains(fmt.Sprint(answer.Advice), "the result is lost") {
 				t.Fatalf("why says %+v, %v", answer, err)
 			}
-			succeeds(t, c.Resolve(ctx, run.ID(), 1, history.Payload("1.5")))
+			succeeds(t, c.Resolve(ctx, run.ID(), *answer.Chain[0].Cause.Task, history.Payload("1.5")))
 			if got, err := run.Result(ctx); got != 1.5 || calls.Load() != 1 {
 				t.Errorf("%d calls give %v, %v", calls.Load(), got, err)
+			}
+		})
+	}
+}
+
+// Neither encrypted errors nor a long name hide why the activity waits.
+func TestARetryRepeatsAnActivityWhoseResultWasLost(t *testing.T) {
+	hiding, err := encryption.FromText("encrypt "+envelope.NewKey(), encryption.WithErrors())
+	succeeds(t, err)
+	for _, options := range [][]reprise.ActivityOption{nil, {reprise.Local()}} {
+		bothWays(t, func(t *testing.T, start starter) {
+			var calls atomic.Int32
+			r := reprise.NewRegistry(reprise.WithCodec(hiding))
+			name, order := reprise.NewActivity[int, string](strings.Repeat("n", 200), options...), reprise.NewOrchestrator[int, string]("order")
+			reprise.Bind(r, name, func(context.Context, int) (string, error) {
+				return []string{"M\xfcller", "Müller"}[calls.Add(1)-1], nil
+			})
+			reprise.Bind(r, order, func(o *reprise.Orchestration, n int) (string, error) { return name.Call(o, n) })
+			ctx, c := t.Context(), mayPark(start)(t, r).Client()
+			run, err := client.Run(ctx, c, order, 1)
+			succeeds(t, err)
+			time.Sleep(time.Hour)
+			in, err := c.Status(ctx, run.ID())
+			if err != nil || len(in.Causes) != 1 || in.Causes[0].Code != "unencoded" || calls.Load() != 1 {
+				t.Fatalf("after %d calls, it waits for %v, %v", calls.Load(), in.Causes, err)
+			}
+			succeeds(t, c.RetryNow(ctx, run.ID(), *in.Causes[0].Task))
+			if got, err := run.Result(ctx); got != "Müller" {
+				t.Errorf("got %q, %v", got, err)
 			}
 		})
 	}

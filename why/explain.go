@@ -11,6 +11,7 @@ import (
 type Facts struct {
 	// Missing is set if there is no such orchestration.
 	Missing bool
+	Name    string // of its orchestrator
 	Status  history.Status
 	Failure *history.Failure
 	// Preview says what a rewind of this orchestration, or of one below it, would do. It may be nil; then

@@ -1,6 +1,9 @@
 package why
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -21,7 +24,31 @@ func hasUnreadInput(f *history.Failure, rewind *history.Plan) bool {
 	return f.Code == "reprise.payload" && len(rewind.Steps) == 0 && !hasInvalidMessage(f)
 }
 
-// startAgain returns the command that replaces a run with a status by one with another input.
-func (a advisor) startAgain(status history.Status) []string {
-	return a.command("start", []string{"NAME"}, "--id", string(a.id), "--replace", status.String(), "--input", "JSON")
+// startAgain returns the command that replaces a run by one with another input.
+func (a advisor) startAgain(f Facts) []string {
+	return a.command("start", []string{cmp.Or(f.Name, "NAME")}, "--id", string(a.id), "--replace", f.Status.String(), "--input", "JSON")
+}
+
+// readDropping is [reason.ReadDropping] for a parked instance, or an activity.
+func readDropping(c history.Cause) (missing string, inMessage bool) {
+	if c.Kind == history.WaitsForActivity {
+		return reason.ReadDropping(c.LastFailure)
+	}
+	return reason.ReadDropping(c.Reason)
+}
+
+// onRenamedField comes before the advice to ignore a field, which would leave a renamed one zero.
+func onRenamedField(stored, missing string) []Advice {
+	if missing == "" {
+		return nil
+	}
+	return []Advice{{Text: fmt.Sprintf("If %q is the new name of %q, give it the tag `json:%[2]q`, and deploy. Do not ignore the field then: %[1]q would be zero", missing, stored)}}
+}
+
+func (a advisor) onSkippedEvent(c history.Cause) []Advice {
+	raise := a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")
+	return []Advice{
+		{"Send the event again, with data that fits its type", raise},
+		{Text: "If its data was right, first deploy a type that takes it: a field that may be missing or null needs omitempty or a pointer"},
+	}
 }

@@ -68,7 +68,7 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	}
 	answer.Sentences = append(answer.Sentences, aboutPlan(p)...)
 	if hasUnreadInput(f.Failure, p.Plan) {
-		answer.Advice = slices.Insert(answer.Advice, 0, Advice{"A rewind keeps the input. If that is wrong, start it again with the right one", a.startAgain(history.Failed)})
+		answer.Advice = slices.Insert(answer.Advice, 0, Advice{"A rewind keeps the input. If that is wrong, start it again with the right one", a.startAgain(f)})
 	}
 	if len(p.Undone) > 0 && p.Undone[0].Instance != a.id && slices.Contains(p.Plan.Objections, history.ObjectionKeepOnly) {
 		owner := advisor{a.hub, p.Undone[0].Instance}

@@ -17,6 +17,7 @@ const (
 	holding                   // a rewound run holds work and timers back, until its running steps have ended
 	moving                    // work is being done
 	outside                   // somebody outside the cluster must act
+	skipped                   // an event has come, but did not fit
 	unexplored                // the walk has read too many instances to find out
 	throttled                 // a limit holds work back
 	failing                   // a step fails
@@ -33,6 +34,9 @@ func urgencyOf(c history.Cause) urgency {
 		}
 		return sleeping
 	case history.WaitsForEvent, history.WaitsForCancel:
+		if codeOf(c) == reason.SkippedEvent {
+			return skipped
+		}
 		return outside
 	case history.WaitsForActivity:
 		return urgencyOfActivity(c)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -40,6 +41,16 @@ func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Recor
 	}
 	in.Untaken = append(in.Untaken, rec.Inherited()...)
 	return err
+}
+
+// describeSkipped completes the causes of waits whose last event did not fit.
+func describeSkipped(all []history.Cause, rec *partition.Record) {
+	for i := range all {
+		if u, ok := rec.OutstandingEvent(all[i].Target); ok && all[i].Kind == history.WaitsForEvent {
+			all[i].Reason = reason.SkippedEvent.Text(u.Skipped)
+			setCode(&all[i], reason.SkippedEvent.With())
+		}
+	}
 }
 
 // maxInboxRead is how many stored messages a status reads at most.

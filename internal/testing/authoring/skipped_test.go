@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -132,4 +133,23 @@ func TestSkipsInEarlierHistories(t *testing.T) {
 			t.Errorf("it skipped %v and decided:\n%s", got.Skipped, decisions(got))
 		}
 	})
+}
+
+// Nodes of release 0.6 cannot read the field. An executor learns the level only after its replay.
+func TestASkippedEventIsOutstandingOnlyFromLevel8(t *testing.T) {
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) { return number.Await(o) })()
+	past, err := advanceWith(atLevel(7), r, nil, &history.ExecutionStarted{Name: "test", Input: history.Payload("1")}, numberIs(`"one"`))
+	program, errCode := r.OrchestratorOf("test", "")
+	x := engine.New(program, engine.Identity{})
+	defer unload(x)
+	if err := errors.Join(err, errCode, x.Replay(past)); err != nil {
+		t.Fatal(err)
+	}
+	for _, level := range []int{7, 8} {
+		x.SetFormatLevel(level)
+		episode, err := x.Run(storedTurn(&history.EventRaised{Name: "other"}))
+		if err != nil || len(episode.Skipped) != 1 || episode.Skipped[0].Outstanding != (level == 8) {
+			t.Errorf("level %d: %+v, %v", level, episode.Skipped, err)
+		}
+	}
 }
