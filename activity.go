@@ -342,6 +342,7 @@ func beginLocal(o *Orchestration, all *attempts, name string, inType reflect.Typ
 	if all.next = all.retriesLocalTrouble; !options.retries.policy.IsDefault() {
 		all.next = options.retries.inCode(o)
 	}
+	all.next = all.orOperator(all.next)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++
 		task.ListIfRunning = all.needsListing()

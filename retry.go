@@ -188,6 +188,8 @@ type attempts struct {
 	failed bool
 	// inDoubt is true after [attempts.keepInDoubt].
 	inDoubt bool
+	// unencoded is true from [attempts.orOperator] until the wait begins.
+	unencoded bool
 	// queueAge is that of the first attempt of a sub-orchestration that a queue has taken.
 	queueAge history.QueueAge
 }

@@ -19,14 +19,19 @@ import (
 
 // classified returns the failure f of the activity's error, with the mark of trouble unless that is an answer.
 func (a *activity) classified(f *history.Failure, err error) *history.Failure {
-	if f.NonRetriable || f.Type == history.FailureNoKey || isOurs(a.name) {
+	if f.Type == history.FailureNoKey || isOurs(a.name) {
 		return f
 	}
-	final := false
+	final, unencoded := f.NonRetriable, false
 	_ = inspect(err, func() { // if a method of err panics, f says so, and that is trouble
 		payload, ok := errors.AsType[*PayloadError](err)
-		final = ok && (payload.What == "input of "+a.what || payload.What == "output of "+a.what) || isAnswer(err)
+		ofOutput := ok && payload.What == "output of "+a.what
+		unencoded = final && ofOutput && !errors.Is(err, ErrTooLarge) // that has exceeded a limit, and fails
+		final = final || ofOutput || ok && payload.What == "input of "+a.what || isAnswer(err)
 	})
+	if unencoded {
+		return f.AsUnencodedOutput()
+	}
 	if final {
 		return f
 	}
@@ -123,5 +128,8 @@ func (a *attempts) awaitRepair(policy *history.RetryPolicy, repaired func(*engin
 	}
 	task := &history.TaskScheduled{Name: a.about.Name, Retry: policy}
 	a.o.h.Unlist(task) // the attempts may have acted, and not this task
+	if a.unencoded {
+		task.Retry, a.unencoded = history.AwaitOperator, false
+	}
 	a.future.decide(func() { a.current = a.o.h.Schedule(task, ended) })
 }

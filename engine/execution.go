@@ -324,7 +324,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 	return history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
-		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
+		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.listed(x.level), Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
 		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
 	}

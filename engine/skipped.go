@@ -89,11 +89,34 @@ func (h *Handle) recordSkip(p *Promise, failure *history.Failure, patch string) 
 	h.decide(&history.PatchApplied{Patch: patch})
 	one := p.got.untaken()
 	one.Skipped = strings.TrimPrefix(patch, skipName(p))
+	one.Outstanding = !one.Update
 	s := &h.x.skips // earlier episodes keep the old slice
 	s.newest = append([]history.Untaken{one}, s.newest[:min(len(s.newest), history.MaxSkipped-1)]...)
 	if u, ok := p.got.(*Update); ok {
 		h.reply(u, nil, failure)
 	}
+}
+
+// noteTaken notes that what the promise has received makes up for the skipped events with its name.
+func (s *skips) noteTaken(p *Promise) {
+	for i, one := range s.newest {
+		if one.Outstanding && p.kind != updatePromise && history.EventName(one.Name) == history.EventName(p.queue.name) {
+			s.newest = slices.Clone(s.newest) // earlier episodes keep the old slice
+			s.newest[i].Outstanding = false
+		}
+	}
+}
+
+// listed returns the newest ones in the form that a format level has. A replay does not know that level.
+func (s *skips) listed(level int) []history.Untaken {
+	if level >= wholeValuesLevel {
+		return s.newest
+	}
+	all := slices.Clone(s.newest)
+	for i := range all {
+		all[i].Outstanding = false
+	}
+	return all
 }
 
 // skipSettled reports whether the first settled promise has skipped what it has received. It then
@@ -106,6 +129,7 @@ func (h *Handle) skipSettled() bool {
 	}
 	failure, patch := x.whySkip(p)
 	if failure == nil {
+		x.skips.noteTaken(p)
 		return false
 	}
 	h.recordSkip(p, failure, patch)

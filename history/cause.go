@@ -230,6 +230,8 @@ func (c Cause) String() string {
 		return fmt.Sprintf("a worker that runs %v", WorkOf("", c.Name, c.Version))
 	case c.Kind == WaitsForCode && c.OnWorker:
 		return "a worker that can continue it: " + c.Reason
+	case c.Code == string(reason.SkippedEvent):
+		return fmt.Sprintf("event %q: %s", c.Target, c.Reason)
 	case c.Kind == WaitsForEvent || c.Kind == WaitsForUpdate:
 		return fmt.Sprintf("%v %q", c.Kind, c.Target)
 	case c.Kind == WaitsForActivity:

@@ -12,7 +12,7 @@ import (
 // false if the activity is not tried again.
 func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, again bool) {
 	if f.IsUnencodedOutput() { // the function has acted, and only its result is missing
-		return history.UntilRepair, true
+		return history.UntilOperator, true
 	}
 	if a.Options != nil && a.Options.AtMostOnce && (f.Type == history.FailureTimeout || f.MayHaveActed) {
 		return time.Time{}, false // the attempt may have had its effect
@@ -24,8 +24,16 @@ func (a *Activity) RetryAt(now time.Time, f *history.Failure) (next time.Time, a
 	return next, again
 }
 
-// AwaitsRepair reports whether a pending activity has used up its attempts; see [history.DefaultAttempts].
-func (a *Activity) AwaitsRepair() bool { return a.NextAttempt.Equal(history.UntilRepair) }
+// AwaitsRepair reports whether a pending activity has used up its attempts, or has lost its output.
+func (a *Activity) AwaitsRepair() bool { return history.IsRepairWait(a.NextAttempt) }
+
+// WhyRepair returns why an activity [Activity.AwaitsRepair].
+func (a *Activity) WhyRepair() reason.Code {
+	if a.NextAttempt.Equal(history.UntilOperator) {
+		return reason.Unencoded
+	}
+	return reason.KeepsFailing
+}
 
 // WhyRepair returns the reason of an activity that [Activity.AwaitsRepair].
 func (a *Activity) WhyRepair() reason.Code {

@@ -21,7 +21,7 @@ const longQueue = 5 * time.Second
 // countedKinds are the waits that an overview counts.
 var countedKinds = []history.WaitKind{
 	history.WaitsForEvent, history.WaitsForUpdate, history.WaitsForActivity, history.WaitsForChild,
-	history.WaitsForEntity, history.WaitsForLock, history.WaitsForTimer, history.WaitsForQueue,
+	history.WaitsForEntity, history.WaitsForLock, history.WaitsForTimer, history.WaitsForQueue, history.WaitsForResend,
 }
 
 // countedWait says how many orchestrations stand still and wait for the same.
@@ -33,7 +33,7 @@ type countedWait struct {
 func (w countedWait) size() int64 { return w.rows }
 
 // findStanding counts the waits of orchestrations that stand still. It reads only those that wait for an
-// activity or an entity: events, timers, children and places are no trouble, however many wait for them.
+// activity, an entity or an event that they have skipped: other events, timers, children and places are no trouble, however many wait for them.
 func (f *finder) findStanding() error {
 	var suspects []countedWait
 	for _, kind := range countedKinds {
@@ -44,7 +44,7 @@ func (f *finder) findStanding() error {
 		for _, w := range waits {
 			f.found.Waits[w.String()] += w.rows
 		}
-		if kind == history.WaitsForActivity || kind == history.WaitsForEntity || kind == history.WaitsForLock {
+		if kind == history.WaitsForActivity || kind == history.WaitsForEntity || kind == history.WaitsForLock || kind == history.WaitsForResend {
 			suspects = append(suspects, waits...)
 			if !all {
 				f.leaveOut(1)
@@ -124,6 +124,12 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 	switch w.Kind {
 	case history.WaitsForActivity:
 		return f.checkActivities(a, rec, t)
+	case history.WaitsForResend:
+		u, _ := rec.OutstandingEvent(w.Target)
+		t.Kind, t.Code, t.Oldest = history.TroubleSkipped, string(reason.SkippedEvent), u.Arrived
+		t.Title, t.Detail = reason.SkippedEvent.Title(fmt.Sprintf("event %q", w.Target)), detail(reason.SkippedEvent.Text(u.Skipped))
+		f.found.note(t)
+		return nil
 	case history.WaitsForLock:
 		t.Title = "long wait for the lock of " + w.Target
 	case history.WaitsForEntity:

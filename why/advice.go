@@ -22,7 +22,7 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 		}
 		all := slices.Concat(onDeadlock(hub, t), a.onExcluded(last.Cause, facts), a.orMisspelt(last.Cause, facts, a.on(last.Cause)))
 		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause).IsOfType() { // so nothing runs twice
-			all = slices.Insert(all, 0, Advice{"If a client has made a mistake, start it again with the right input", a.startAgain(history.Pending)})
+			all = slices.Insert(all, 0, Advice{"If a client has made a mistake, start it again with the right input", a.startAgain(facts)})
 		}
 		if facts.Canceling && last.Cause.Kind == history.WaitsForQueue {
 			all = append(all, Advice{"Or end it without its cleanup", a.about("terminate")})
@@ -71,6 +71,9 @@ func (a advisor) on(c history.Cause) []Advice {
 	}
 	switch c.Kind {
 	case history.WaitsForEvent:
+		if codeOf(c) == reason.SkippedEvent {
+			return a.onSkippedEvent(c)
+		}
 		return []Advice{{"Raise the event, if it should have come by now", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForUpdate:
 		return []Advice{{"Send the update, if it should have come by now", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
@@ -193,7 +196,7 @@ func (a advisor) retryAll(c history.Cause) Advice {
 }
 
 func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
-	if c.AwaitsRepair() && history.TellsOfUnencodedOutput(c.LastFailure) {
+	if codeOf(c) == reason.Unencoded {
 		return []Advice{
 			{"Its function has succeeded, but the result is lost. Give that by hand", a.command("resolve", task, "--result", "JSON")},
 			{"Or deploy code whose result can be encoded. Then run it again, with the same idempotency key", a.command("retry", task)},
@@ -268,14 +271,15 @@ func (a advisor) fromTable(command, subject string) []string {
 }
 
 func (a advisor) onUnknownField(c history.Cause) []Advice {
-	all := a.onReason(reason.UnknownField, c)
+	missing, inMessage := readDropping(c)
+	all := slices.Concat(onRenamedField(c.Subject, missing), a.onReason(reason.UnknownField, c))
 	switch {
 	case c.State == history.CodeStateMismatch:
 		return append(all, Advice{"Or delete the state, if nobody needs it", a.about("purge")})
 	case a.id.IsEntity():
 		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
-	case c.Kind == history.WaitsForCode:
-		all = append(all, Advice{"If the field is in an event, and came with a bad release, withdraw that release. All runs then ignore the field. " +
+	case inMessage:
+		all = append(all, Advice{"If the field came with a bad release, withdraw that release. All runs then ignore the field. " +
 			"Other releases take over its runs, so check first that they read its inputs in the same way",
 			a.command("withdraw", []string{"RELEASE"}, "--move")})
 	}

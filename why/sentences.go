@@ -294,6 +294,9 @@ func aboutParked(c history.Cause) []string {
 	case reason.OtherOrder:
 		return []string{"The code asks for its steps in another order than this run has recorded, or with other inputs."}
 	case reason.UnknownField:
+		if missing, _ := readDropping(c); missing != "" {
+			return []string{fmt.Sprintf("The stored data has the field %q, and the type in the running code has %q instead. No data is lost.", c.Subject, missing)}
+		}
 		return []string{fmt.Sprintf("The stored data has the field %q, but the type in the running code does not. No data is lost.", c.Subject)}
 	}
 	return nil

@@ -57,6 +57,12 @@ const (
 	WrongResult     Code = "wrong-result"
 )
 
+// Why a step waits although its value has come.
+const (
+	SkippedEvent Code = "skipped-event"
+	Unencoded    Code = "unencoded"
+)
+
 // Why an activity or a turn is in a queue.
 const (
 	Queued              Code = "queued"
@@ -167,10 +173,13 @@ var table = []row{
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 	{code: UnknownField, texts: []string{`*the code would drop the field "%s"`}, title: "%s waits for code that knows a field", person: true, advice: []Advice{
 		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself. During a canary, a run stays with its release, so end the canary if it is good"},
-		{Text: "If the field may be dropped, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
+		{Text: "If the field may be dropped, and has no new name, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
 	}},
 	{code: Misfit, texts: []string{"the value does not fit its type"}, title: "%s waits for code with a type that fits", person: true,
 		advice: []Advice{{Text: "Run a release whose type fits the value on at least one {host}. The work then continues by itself"}}},
+	{code: Unencoded, within: KeepsFailing, texts: []string{"its result cannot be encoded, and it waits for a retry or a result by hand"}, title: "%s has a result that cannot be encoded", person: true},
+	{code: SkippedEvent, title: "%s did not fit, and was skipped", person: true,
+		texts: []string{"the last one was skipped (%s); correct its data, or give a field that may be missing omitempty or a pointer, and send it again"}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
 	{code: UnknownVersion, within: Unbound, passes: true, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},

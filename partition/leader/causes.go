@@ -32,6 +32,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	rd.addSlowRun(&cs)
 	cs.addBackOffs(rec.Retries)
 	cs.addNamed(history.WaitsForEvent, rec.Awaits)
+	describeSkipped(cs.all, rec)
 	if rec.StartArmed {
 		cs.add(history.Cause{Kind: history.WaitsForTimer, Until: rec.ScheduledStart})
 	}

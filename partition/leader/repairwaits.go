@@ -69,7 +69,7 @@ func (ac *activities) searchRepairs() (err error) {
 // wakeIfRepaired ends the wait of an activity that has a new program. So does the end of a rollout: all attempts may
 // have gone to the program that has left.
 func (ac *activities) wakeIfRepaired(addr partition.Address, id int32, row *partition.Activity) {
-	if !row.AwaitsRepair() && !ac.inLongBackOff(row) || history.TellsOfUnencodedOutput(row.LastFailure) {
+	if !row.AwaitsRepair() && !ac.inLongBackOff(row) || row.NextAttempt.Equal(history.UntilOperator) {
 		return
 	}
 	now, before := ac.programsOf(addr.Hub, row), row.Losses.Programs
@@ -83,7 +83,11 @@ func (ac *activities) wakeIfRepaired(addr partition.Address, id int32, row *part
 // holdForLocal takes a new task with [history.AwaitRepair].
 func (ac *activities) holdForLocal(a *attempt) {
 	until := ac.now // a rewind has brought it back, and that is a repair
-	if a.row.TaskKey == "" {
+	switch {
+	case a.row.TaskKey != "":
+	case a.row.Retry.AwaitsOperator():
+		until = history.UntilOperator
+	default:
 		until = history.UntilRepair
 		ac.beginRepairWait(a)
 	}
