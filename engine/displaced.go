@@ -17,22 +17,10 @@ const maxAlike = 64
 type displaced struct {
 	groups map[stepGroup]*displacedInputs
 	bytes  int64
-	// newIDs are those that the code has made since its last step.
-	newIDs []string
-	lists  receivedLists
+	// wholeBytes counts the inputs of [Execution.needsWhole].
+	wholeBytes int
+	lists      receivedLists
 }
-
-// maxNewIDs bounds these. Code that makes more does not make them for one step.
-const maxNewIDs = 8
-
-// NoteNewID says that the code has made an ID. In the input of the next step, that stands for the position of the step.
-func (h *Handle) NoteNewID(id string) {
-	if d := &h.x.displaced; len(d.newIDs) < maxNewIDs && h.MayDecide() {
-		d.newIDs = append(d.newIDs, id)
-	}
-}
-
-func (d *displaced) forgetIDs() { d.newIDs = d.newIDs[:0] }
 
 // stepGroup names the steps that a replay could mistake for each other.
 type stepGroup struct {

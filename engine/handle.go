@@ -220,6 +220,7 @@ func (h *Handle) SetCustomStatus(status history.Payload) {
 func (h *Handle) Wait(ready func() bool) {
 	h.checkUse("wait")
 	x := h.x
+	x.keys.endFresh()
 	if x.inHandler && !x.unwinding {
 		if ready() {
 			return

@@ -3,22 +3,21 @@ package engine
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 )
 
 // parts is an input taken apart, so that it is still recognized when a release has added or removed a field. It has the
-// hash of each text, number, truth value and length of a list, by the hash of its path. It leaves out what depends on
-// the position of the step: the time of the clock, and IDs that were made for it.
+// hash of each text, number, truth value and length of a list, by the hash of its path. Each counts in its steady form.
 type parts map[uint64]uint64
 
-// wholePath is that of the one part of an input of which only a sum is known.
-const wholePath = 1
+// An input that a replay does not have is known by two parts: the sum of its bytes, and the key of its step, which is a sum
+// of its steady form.
+const (
+	wholePath = iota + 1
+	keyPath
+)
 
 func mix(a, b uint64) uint64 {
 	h := (a*0x9e3779b97f4a7c15 ^ b) * 0xbf58476d1ce4e5b9
@@ -56,15 +55,11 @@ func shared(a, b parts) (parts, parts) {
 
 // splitter takes one input apart.
 type splitter struct {
-	now     time.Time
-	rewound clockTimes
-	newIDs  []string
+	origins *origins
 	// sparse leaves out zero values. A codec gives these to the fields that a payload lacks.
 	sparse bool
 
 	parts parts
-	// undated is a hash of all values, without any time in them.
-	undated uint64
 }
 
 // split takes JSON apart. Other bytes are one part.
@@ -99,59 +94,7 @@ func (s *splitter) walk(path uint64, v any) {
 }
 
 func (s *splitter) add(path uint64, text string, zero bool) {
-	if zero && s.sparse {
-		return
+	if !zero || !s.sparse {
+		s.parts[path] = xxhash.Sum64(s.origins.steady([]byte(text), nil))
 	}
-	rest, ofClock := s.cutTimes(text)
-	s.undated += mix(path, xxhash.Sum64String(rest))
-	if !ofClock && !slices.ContainsFunc(s.newIDs, func(id string) bool { return strings.Contains(text, id) }) {
-		s.parts[path] = xxhash.Sum64String(text)
-	}
-}
-
-// likeTime finds a date with a time of day, or what may be a Unix time.
-var likeTime = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:[\d:.]+(Z|[+-]\d\d:\d\d| [+-]\d{4} \S+( m=\S+)?)?|\d{9,}`)
-
-// cutTimes returns a text without its times. ofClock says that one of them was that of the step, or whole hours from it.
-func (s *splitter) cutTimes(text string) (rest string, ofClock bool) {
-	if !hasDigits(text) {
-		return text, false
-	}
-	rest = likeTime.ReplaceAllStringFunc(text, func(found string) string {
-		t, ok := s.timeOf(found)
-		if !ok {
-			return found
-		}
-		since := t.Unix() - s.now.Unix()
-		ofClock = ofClock || max(since, -since) <= 60 || since%3600 == 0 && !t.IsZero() || s.rewound.has(found)
-		return ""
-	})
-	return rest, ofClock
-}
-
-// hasDigits reports whether a text has four digits in a row. That spares most texts the regular expression.
-func hasDigits(text string) bool {
-	run := 0
-	for i := 0; i < len(text) && run < 4; i++ {
-		if run++; text[i] < '0' || text[i] > '9' {
-			run = 0
-		}
-	}
-	return run == 4
-}
-
-// timeOf reads what likeTime has found. A number is a time only if that is within five years of the step.
-func (s *splitter) timeOf(text string) (time.Time, bool) {
-	if text[4] == '-' {
-		t, _ := time.Parse(time.RFC3339Nano, text) // in another layout, it counts as a time that is not the clock's
-		return t, true
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	for _, unit := range timeUnits {
-		seconds := n / (1e9 / unit)
-		if since := seconds - s.now.Unix(); err == nil && max(since, -since) < 5*365*24*3600 {
-			return time.Unix(seconds, 0), true
-		}
-	}
-	return time.Time{}, false
 }

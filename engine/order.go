@@ -68,7 +68,7 @@ func (all *arrivals) hasOlder(position int) bool {
 // Take is [Handle.Read], but first checks an update again. It returns false if that is refused now; the promise is then
 // used up.
 func (h *Handle) Take(p *Promise) bool {
-	if !h.Read(p) {
+	if h.x.keys.endFresh(); !h.Read(p) {
 		return true
 	}
 	if u, ok := p.got.(*Update); ok {

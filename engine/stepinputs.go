@@ -15,7 +15,7 @@ import (
 // Two steps of one name differ only in their inputs, so a replay must compare these. But a release may change what it
 // passes to a step. So there are two rules:
 //
-//   - The build that has recorded a step must compute the same input again, apart from times.
+//   - The build that has recorded a step must compute the same input again.
 //   - Any build may compute another one. But if one step has an input in the history, and another step has it in the code,
 //     they have changed places. lists.go often sees that earlier.
 //
@@ -41,10 +41,11 @@ type askedStep struct {
 	local  *LocalTask // nil for other steps
 }
 
-// recordedInput is what a replay has of the input of a step: the payload, or else a sum.
+// recordedInput is what a replay has of the input of a step: the payload, or else a sum, and the key if the step has one.
 type recordedInput struct {
 	payload history.Payload
 	sum     uint64
+	key     history.StepKey
 	onlySum bool
 }
 
@@ -84,7 +85,7 @@ func (h *Handle) NeedsComparer(decision history.Body) bool {
 }
 
 // checkInput is called before each decision. It does not return if the step would get the result of another, or repeat its
-// effect. It reports whether a replay will need the whole input of a new step, because its sum says nothing.
+// effect. It reports whether a replay will need the whole input of a new step.
 func (h *Handle) checkInput(body history.Body) (needsWhole bool) {
 	x := h.x
 	intent, acts := history.IntentOf(body)
@@ -95,11 +96,10 @@ func (h *Handle) checkInput(body history.Body) (needsWhole bool) {
 	if !x.isFirstAttempt(body) {
 		return false
 	}
-	defer x.displaced.forgetIDs()
-	r := &x.replay
+	r, whole := &x.replay, x.needsWhole(step)
 	if !r.active {
 		h.checkNewInput(step)
-		return len(step.input) >= smallInputBytes && (step.input.Encrypted() || !step.isPlain())
+		return whole
 	}
 	if r.cursor == len(r.recorded) || !sameDecision(r.recorded[r.cursor], history.Event{ID: x.nextID, Body: body}) {
 		return false
@@ -107,9 +107,41 @@ func (h *Handle) checkInput(body history.Body) (needsWhole bool) {
 	if e := r.recorded[r.cursor]; e.Omitted == 0 {
 		h.checkRecordedInput(step, recordedInput{payload: history.PayloadOf(e.Body)})
 	} else if sum, ok := e.OmittedSum(); ok && !step.input.Encrypted() {
-		h.checkRecordedInput(step, recordedInput{sum: sum, onlySum: true})
+		h.checkRecordedInput(step, recordedInput{sum: sum, key: keyOf(e.Body), onlySum: true})
 	}
 	return false
+}
+
+func keyOf(decision history.Body) (key history.StepKey) {
+	switch b := decision.(type) {
+	case *history.TaskScheduled:
+		return b.Key
+	case *history.SubOrchestrationInstanceCreated:
+		return history.KeyOfChild(b.Instance)
+	}
+	return key
+}
+
+// A sum does not show a new order if the release also adds a field, or if the input has the time. But a replay cannot
+// afford to read all large inputs. So it gets the first ones, where a new order usually shows.
+const (
+	maxWholeInputBytes  = 64 << 10
+	maxWholeInputsBytes = 1 << 20
+)
+
+// needsWhole is called once for a step. It reports whether a replay must get an input that it would otherwise omit.
+func (x *Execution) needsWhole(step askedStep) bool {
+	size := len(step.input)
+	switch {
+	case size < smallInputBytes:
+		return false
+	case step.input.Encrypted() || !step.isPlain(): // its sum says nothing
+		return true
+	case size > maxWholeInputBytes || x.displaced.wholeBytes+size > maxWholeInputsBytes:
+		return false
+	}
+	x.displaced.wholeBytes += size
+	return true
 }
 
 // isFirstAttempt is called once for a decision. Further attempts get the input of the first one. An undo that waits for
@@ -134,7 +166,6 @@ func (h *Handle) checkLocalInput(task *LocalTask) {
 	if task.checked || task.Attempt > 1 || x.recall.stop != nil {
 		return
 	}
-	defer x.displaced.forgetIDs()
 	step := askedStep{x.groupOf(history.LocalIntent(task.Name, "")), &task.LocalTaskRun, task.Input, task.Compare, task}
 	r := &x.replay
 	if !r.active {
@@ -155,7 +186,7 @@ func (h *Handle) checkLocalInput(task *LocalTask) {
 		h.checkRecordedInput(step, recordedInput{payload: note.Input})
 	} else if digest, _, sums := task.digestedInput(true); digest == note.Digest {
 		if sum, ok, _ := sums.Hash(note.Input); ok { // or its key is gone
-			h.checkRecordedInput(step, recordedInput{sum: sum, onlySum: true})
+			h.checkRecordedInput(step, recordedInput{sum: sum, key: history.ParseStepKey(note.Key), onlySum: true})
 		}
 	}
 }
@@ -172,7 +203,7 @@ func (h *Handle) checkNewInput(step askedStep) {
 		return
 	}
 	asked, _ := h.split(step, step.input)
-	if in := earlier.recorded.find(asked.parts.withSum(step.sum())); in != nil {
+	if in := earlier.recorded.find(x.withSums(asked.parts, step)); in != nil {
 		h.stopForInput(step, in.event, fmt.Sprintf("#%d %s %q", in.id, step.body.Kind(), step.group.Name),
 			"a new step with the input of that one, to which it has passed another input"+changedOrder)
 	}
@@ -188,6 +219,9 @@ func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
 			return
 		}
 		was.parts, is.parts = parts{wholePath: recorded.sum}, parts{wholePath: sum}
+		if !recorded.key.IsZero() {
+			was.parts[keyPath], is.parts[keyPath] = xxhash.Sum64(recorded.key[:]), x.keySum(step)
+		}
 	} else {
 		if bytes.Equal(recorded.payload, step.input) || bytes.Equal(step.plain(recorded.payload), step.plain(step.input)) {
 			return
@@ -201,7 +235,7 @@ func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
 	r := &x.replay
 	event := r.recordedAt + r.cursor
 	stop := func(why string) { h.stopForInput(step, event, history.Describe(r.recorded[r.cursor]), why) }
-	if (recorded.onlySum || was.undated != is.undated) && x.mustRepeatInput(step, recorded) {
+	if x.mustRepeatInput(step, recorded) {
 		stop(sameBuild)
 	}
 	h.StopIfCodecFailed()
@@ -210,7 +244,7 @@ func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
 		return
 	}
 	if earlier := x.displaced.groups[step.group]; earlier != nil {
-		if in := earlier.recorded.find(is.parts.withSum(step.sum())); in != nil {
+		if in := earlier.recorded.find(x.withSums(is.parts, step)); in != nil {
 			stop(fmt.Sprintf("with the input that event %d has", in.event+1) + changedOrder)
 		}
 		if in := earlier.asked.find(was.parts); in != nil {
@@ -220,7 +254,15 @@ func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
 	if x.displaced.lists.haveBoth(a, b, step.plain) {
 		stop("for another item of a list that the run has got" + changedOrder)
 	}
-	x.displaced.add(step.group, x.nextID, event, a, b)
+	if !recorded.onlySum {
+		x.displaced.add(step.group, x.nextID, event, a, b)
+		return
+	}
+	for _, path := range []uint64{wholePath, keyPath} { // either one finds the input
+		if a[path] != b[path] {
+			x.displaced.add(step.group, x.nextID, event, parts{path: a[path]}, parts{path: b[path]})
+		}
+	}
 }
 
 // mustRepeatInput reports whether only nondeterministic code can have computed another input than the recorded one.
@@ -243,15 +285,13 @@ func (x *Execution) mustRepeatInput(step askedStep, recorded recordedInput) bool
 		}
 		return !same && err == nil
 	}
-	text := string(step.plain(step.input))
-	rest, _ := (&splitter{now: x.now}).cutTimes(text)
-	return rest == text && (!ok || inputs.IsPlain() && inputs.EncodesAlike(step.input))
+	return !ok || inputs.IsPlain() && inputs.EncodesAlike(step.input)
 }
 
 // What the code has probably done, and what helps.
 const (
 	sameBuild = "with another input, although the same program has recorded the step; the likely cause is a range over a map, " +
-		"or a random or outside value in the input; make the code deterministic, and let it ask for the steps in their recorded order"
+		"or the host's time or a random or outside value in the input; make the code deterministic, and let it ask for the steps in their recorded order"
 	changedOrder = ", so one step would get the result of another; the likely cause is a range over a map, or a release that has " +
 		"changed the order of a list; let the code ask for the steps in their recorded order"
 )
@@ -271,7 +311,7 @@ func (h *Handle) stopForInput(step askedStep, event int, recorded, why string) {
 
 // split takes an input of the step apart. One that cannot be read has no parts: its key may be gone, or its type.
 func (h *Handle) split(step askedStep, input history.Payload) (_ splitter, readable bool) {
-	s := splitter{now: h.x.now, rewound: h.x.kept.times, newIDs: h.x.displaced.newIDs, sparse: !step.isPlain()}
+	s := splitter{origins: &h.x.keys.origins, sparse: !step.isPlain()}
 	text := step.plain(input)
 	if readable = !text.Encrypted(); s.sparse && len(input) > 0 {
 		decoded, err := step.inputs.(readableInputs).AsJSON(input)
@@ -307,9 +347,19 @@ func (s askedStep) sum() uint64 {
 	return xxhash.Sum64(s.input)
 }
 
-// withSum returns a copy that also finds the steps of which only a sum is known.
-func (p parts) withSum(sum uint64) parts {
-	all := parts{wholePath: sum}
+// keySum stands for the key that the step would get if no equal one came before it.
+func (x *Execution) keySum(s askedStep) uint64 {
+	kind := s.body.Kind()
+	if s.local != nil {
+		kind = history.KindTaskScheduled
+	}
+	key := new(stepKeys).firstFree(x.digest(x.keys.salt, kind, s.group.Name, s.input, s.inputs))
+	return xxhash.Sum64(key[:])
+}
+
+// withSums returns a copy of the parts of a step that also finds the steps of which only sums are known.
+func (x *Execution) withSums(p parts, s askedStep) parts {
+	all := parts{wholePath: s.sum(), keyPath: x.keySum(s)}
 	maps.Copy(all, p)
 	return all
 }

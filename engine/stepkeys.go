@@ -32,8 +32,10 @@ type stepKeys struct {
 	forkedAt int32
 	// kept is the decision from before a rewind that the next one repeats, or nil.
 	kept *keptDecision
-	// clock has the times that the code has read, in nanoseconds and in order.
-	clock []int64
+	origins
+	// inherited has the [inheritedValues] of the run. knowsInherited is set once they are read.
+	inherited      map[string]string
+	knowsInherited bool
 	// requests are the keys of [Handle.NewKey].
 	requests *stepKeys
 }
@@ -134,6 +136,8 @@ func (x *Execution) keyDecision(e *history.Event) (noted string) {
 		}
 	case *history.LocalTaskRun:
 		x.keyLocalRun()
+	case *history.SubOrchestrationInstanceCreated:
+		k.tieFresh(history.KeyOfChild(b.Instance))
 	case *history.TaskScheduled:
 		first := e.ID - b.SinceFirst
 		switch {
@@ -146,6 +150,7 @@ func (x *Execution) keyDecision(e *history.Event) (noted string) {
 		}
 		if b.SinceFirst == 0 {
 			k.take(first, b.Key)
+			k.tieFresh(b.Key)
 		}
 		return x.keyStep(e.ID, b, kept)
 	}
@@ -171,6 +176,7 @@ func (x *Execution) giveKey(task *LocalTask, key history.StepKey) {
 	if !key.IsZero() && !task.call.hasKey {
 		task.Key, task.call.hasKey = key.String(), true
 		x.keys.take(task.ID, key)
+		x.keys.tieFresh(key)
 	}
 }
 
@@ -285,15 +291,18 @@ func (x *Execution) digest(salt history.ExecutionID, kind history.Kind, name str
 	}
 	hash := sha256.New()
 	hash.Write(head)
-	for len(input) > 0 {
-		from, to := nextTimestamp(input, x.keys.clock)
-		if hash.Write(input[:from]); from < to {
-			hash.Write(append(room[:0], 0))
-		}
-		input = input[to:]
-	}
+	hash.Write(x.keys.steady(input, x.inherited(inputs)))
 	hash.Sum(sum[:0])
 	return sum
+}
+
+func (x *Execution) inherited(inputs Inputs) map[string]string {
+	if k := &x.keys; !k.knowsInherited {
+		if input := (askedStep{inputs: inputs}).plain(x.started.Input); !input.Encrypted() {
+			k.inherited, k.knowsInherited = inheritedValues(input), true
+		}
+	}
+	return x.keys.inherited
 }
 
 // firstFree returns the first key of a digest that is not taken.
@@ -357,11 +366,4 @@ func (k *stepKeys) of(first int32) history.StepKey {
 
 func (k *stepKeys) search(id int32) (int, bool) {
 	return slices.BinarySearchFunc(k.taken, id, func(t takenKey, id int32) int { return cmp.Compare(t.id, id) })
-}
-
-// readClock notes a time that the code may put into an input.
-func (k *stepKeys) readClock(nanos int64) {
-	if n := len(k.clock); !k.ids.IsZero() && (n == 0 || k.clock[n-1] < nanos) {
-		k.clock = append(k.clock, nanos)
-	}
 }

@@ -202,18 +202,44 @@ func TestChangedOrderIsFoundAmongOtherChanges(t *testing.T) {
 		change func(o *reprise.Orchestration, w *wage, release int)
 		after  string // the names of release 2
 	}{
-		"a new field":       {func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"", "EUR"}[r-1] }, "Ann Bob Zoe"},
-		"a removed field":   {func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"EUR", ""}[r-1] }, "Ann Bob Zoe"},
-		"the clock":         {func(o *reprise.Orchestration, w *wage, _ int) { w.Due = o.Now().Add(72 * time.Hour) }, "Ann Bob Zoe"},
-		"a new ID":          {func(o *reprise.Orchestration, w *wage, _ int) { w.Text = "ref-" + o.NewID() }, "Ann Bob Zoe"},
+		"a new field":     {func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"", "EUR"}[r-1] }, "Ann Bob Zoe"},
+		"a removed field": {func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"EUR", ""}[r-1] }, "Ann Bob Zoe"},
+		"the clock":       {func(o *reprise.Orchestration, w *wage, _ int) { w.Due = o.Now().Add(72 * time.Hour) }, "Ann Bob Zoe"},
+		"a new ID":        {func(o *reprise.Orchestration, w *wage, _ int) { w.Text = "ref-" + o.NewID() }, "Ann Bob Zoe"},
+		"a long text and a new field": {func(_ *reprise.Orchestration, w *wage, r int) {
+			w.Text, w.Currency = strings.Repeat("x", 2500), []string{"", "EUR"}[r-1]
+		}, "Ann Bob Zoe"},
+		"a long text and the clock": {func(o *reprise.Orchestration, w *wage, _ int) {
+			w.Text, w.Due = strings.Repeat("x", 2500), o.Now()
+		}, "Ann Bob Zoe"},
 		"others in between": {nil, "Bob Ann Cid Zoe"},
 		"one is dropped":    {nil, "Bob Ann Cid"},
 	} {
 		for codecName, codec := range wageCodecs(t) {
 			t.Run(name+" "+codecName, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
+					time.Sleep(time.Second) // a time on a full five minutes counts as data
 					s := newWageOffice(codec, eachMinute(waysToPay["activity"], c.change, "Zoe Bob Ann", c.after))
 					s.open(t, startInNode, 2, reprisetest.MayPark())
+					s.deploy(2)
+					s.expect(t, "Zoe Bob", true)
+				})
+			})
+		}
+	}
+}
+
+func TestChangedOrderIsFoundInHugeInputsWithTimesAndIDs(t *testing.T) {
+	change := func(o *reprise.Orchestration, w *wage, _ int) {
+		w.Due, w.Text = o.Now().Add(time.Hour), o.NewID()+strings.Repeat("x", 80<<10)
+	}
+	for _, kind := range []string{"activity", "local", "child"} {
+		for _, after := range []string{"Ann Bob Zoe", "Bob Zoe Ann"} {
+			t.Run(kind+" "+after, func(t *testing.T) {
+				bothWays(t, func(t *testing.T, start starter) {
+					time.Sleep(time.Second) // a time on a full five minutes counts as data
+					s := newWageOffice(reprise.JSON, eachMinute(waysToPay[kind], change, "Zoe Bob Ann", after))
+					s.open(t, start, 2, reprisetest.MayPark())
 					s.deploy(2)
 					s.expect(t, "Zoe Bob", true)
 				})
@@ -275,19 +301,12 @@ func TestReleaseThatSortsAResultParksBeforeANewStep(t *testing.T) {
 
 func TestReleaseMayChangeWhatItPasses(t *testing.T) {
 	for name, change := range map[string]func(o *reprise.Orchestration, w *wage, release int){
-		"a new field":     func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"", "EUR"}[r-1] },
-		"a removed field": func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"EUR", ""}[r-1] },
-		"another value":   func(_ *reprise.Orchestration, w *wage, r int) { w.Cents = len(w.Name) + r },
-		"a long text":     func(_ *reprise.Orchestration, w *wage, r int) { w.Text = strings.Repeat(strconv.Itoa(r), 8<<10) },
-		"the host's time": func(_ *reprise.Orchestration, w *wage, _ int) {
-			//reprisevet:ignore it is the mistake
-			w.Due, w.Text = time.Now(), fmt.Sprint(time.Now().UnixMilli(), time.Now().Add(time.Second))
-		},
-		"the host's time in a long text": func(_ *reprise.Orchestration, w *wage, _ int) {
-			//reprisevet:ignore it is the mistake
-			w.Due, w.Text = time.Now(), strings.Repeat("x", 8<<10)
-		},
-		"a salted field": func(_ *reprise.Orchestration, w *wage, _ int) { w.Secret = "pin" },
+		"a new field":      func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"", "EUR"}[r-1] },
+		"a removed field":  func(_ *reprise.Orchestration, w *wage, r int) { w.Currency = []string{"EUR", ""}[r-1] },
+		"another value":    func(_ *reprise.Orchestration, w *wage, r int) { w.Cents = len(w.Name) + r },
+		"a long text":      func(_ *reprise.Orchestration, w *wage, r int) { w.Text = strings.Repeat(strconv.Itoa(r), 8<<10) },
+		"a later deadline": func(o *reprise.Orchestration, w *wage, r int) { w.Due = o.Now().AddDate(0, 0, r) },
+		"a salted field":   func(_ *reprise.Orchestration, w *wage, _ int) { w.Secret = "pin" },
 		"a long salted field": func(_ *reprise.Orchestration, w *wage, _ int) {
 			w.Secret = saltedText(strings.Repeat("x", 8<<10))
 		},
@@ -334,6 +353,49 @@ func TestProgramThatDisagreesWithItselfParksAtOnce(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestProgramMustRepeatItsTimes(t *testing.T) {
+	for name, change := range map[string]func(o *reprise.Orchestration, w *wage, replay int){
+		"a deadline": func(o *reprise.Orchestration, w *wage, replay int) { w.Due = o.Now().AddDate(0, 0, replay) },
+		"a text beside the clock": func(o *reprise.Orchestration, w *wage, replay int) {
+			w.Due, w.Text = o.Now(), strings.Repeat(strconv.Itoa(replay), 80<<10)
+		},
+		"the host's time": func(_ *reprise.Orchestration, w *wage, replay int) {
+			w.Due = time.Date(2000, 1, 1, 0, 0, 0, replay, time.UTC)
+		},
+	} {
+		for _, kind := range []string{"activity", "local"} {
+			t.Run(name+" "+kind, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var replays atomic.Int32
+					s := newWageOffice(reprise.JSON, func(o *reprise.Orchestration, _ int) error {
+						return eachMinute(waysToPay[kind], change, "Zoe Ann")(o, int(replays.Add(1)))
+					})
+					s.open(t, startInNode, 4, reprisetest.MayPark())
+					if why := s.expect(t, "Zoe", true); !strings.Contains(why, "the same program has recorded the step") {
+						t.Errorf("parked for: %s", why)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestReleaseThatSwapsTwoDeadlinesParksTheRun(t *testing.T) {
+	for _, late := range []time.Duration{0, 77 * time.Second, 77*time.Second + 123456789} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(late)
+			s := newWageOffice(reprise.JSON, func(o *reprise.Orchestration, release int) error {
+				due := []time.Time{o.Now().AddDate(0, 0, release), o.Now().AddDate(0, 0, 3-release)}
+				next := func(_ *reprise.Orchestration, w *wage, _ int) { w.Due, due = due[0], due[1:] }
+				return eachMinute(waysToPay["activity"], next, "Zoe Zoe")(o, 1)
+			})
+			s.open(t, startInNode, 1, reprisetest.MayPark())
+			s.deploy(2)
+			s.expect(t, "Zoe", true)
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -55,6 +56,9 @@ func (b *keyedBank) remit(ctx context.Context, r remittance) (none reprise.None,
 	if r.Key == "" {
 		r.Key = attempt.Key
 	}
+	if r.Invoice == "" {
+		r.Invoice = strconv.Itoa(r.Due.Hour())
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.keys == nil {
@@ -97,6 +101,24 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 		r.Due, r.Made = o.Now().Add(time.Hour), o.Now().UnixMilli()
 		return problemOf(remit.Call(o, r))
 	},
+	"expiring": func(o *reprise.Orchestration, r remittance) error {
+		r.Reference, r.Made = o.Now().String(), o.Now().Add(time.Hour).Unix()
+		return problemOf(remit.Call(o, r))
+	},
+	"appointed": func(o *reprise.Orchestration, r remittance) error {
+		hour, err := strconv.Atoi(r.Invoice)
+		r.Invoice, r.Due, r.Made = "", time.Date(2000, 3, 1, hour, 0, 0, 0, time.UTC), o.Now().UnixMilli()
+		return errors.Join(err, problemOf(remit.Call(o, r)))
+	},
+	"referenced": func(o *reprise.Orchestration, r remittance) error {
+		r.Reference = o.NewID()
+		reservation := remittance{Run: "reserved", Invoice: r.Invoice, Reference: r.Reference}
+		return errors.Join(problemOf(remit.Call(o, reservation, reprise.Local())), problemOf(remit.Call(o, r)))
+	},
+	"dated-child": func(o *reprise.Orchestration, r remittance) error {
+		r.Due, r.Reference = o.Now(), o.NewID()
+		return problemOf(remitting.Call(o, r))
+	},
 	"child": func(o *reprise.Orchestration, r remittance) error { return problemOf(remitting.Call(o, r)) },
 	"detached": func(o *reprise.Orchestration, r remittance) error {
 		return problemOf(remitting.StartDetached(o, r))
@@ -113,7 +135,7 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 func (b *keyedBank) bind(r *reprise.Registry, _ string) {
 	reprise.Bind(r, remit, b.remit)
 	reprise.Bind(r, remitting, func(o *reprise.Orchestration, in remittance) (reprise.None, error) {
-		in.Reference = fmt.Sprint(o.NewID(), o.Rand().Int())
+		in.Reference += fmt.Sprint(o.NewID(), o.Rand().Int())
 		return remit.Call(o, in)
 	})
 	reprise.Bind(r, payables, func(o *reprise.Orchestration, way string) (none reprise.None, _ error) {
@@ -204,6 +226,7 @@ func TestRestoredStepsHaveTheirOldKeys(t *testing.T) {
 	for name, codecs := range map[string][2]reprise.Codec{"JSON": {reprise.JSON, reprise.JSON}, "encrypted": {before, rotated}, "nonce": {nonceCodec{}, nonceCodec{}}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
+				time.Sleep(7*time.Second + 123456789) // a real clock shows no round times
 				var bank keyedBank
 				w.bind, w.options = bank.bind, []reprise.RegistryOption{reprise.WithCodec(codecs[0])}
 				p, n := payer{w, codecs[0]}, w.start("a", 3)

@@ -1,0 +1,87 @@
+package engine
+
+import (
+	"strconv"
+	"time"
+)
+
+// foundValue is a part of a text that may come from the clock or from NewID.
+type foundValue struct {
+	from, to int
+	form     valueForm
+	nanos    int64 // of a time
+	number   int64
+}
+
+type valueForm int
+
+const (
+	formOfID     valueForm = iota // a UUID of version 8
+	formOfTime                    // a date with a time of day
+	formOfNumber                  // long enough for a Unix time
+)
+
+// nextValue returns the first value at or behind start. It is empty if there is none.
+func nextValue(text []byte, start int) foundValue {
+	const id, firstDash = "????????-????-8???-????-????????????", 8
+	for at := start; at < len(text); at++ {
+		if from := at - firstDash; text[at] == '-' && from >= start && hasForm(text[from:], id) {
+			return foundValue{from: from, to: from + len(id), form: formOfID}
+		}
+		end := endOfDigits(text, at)
+		if digits := end - at; digits == 4 {
+			if t, size := cutTime(text[at:]); size > 0 {
+				return foundValue{from: at, to: at + size, form: formOfTime, nanos: t.UnixNano()}
+			}
+		} else if digits >= 9 && digits <= 19 {
+			if n, err := strconv.ParseInt(string(text[at:end]), 10, 64); err == nil {
+				return foundValue{from: at, to: end, form: formOfNumber, number: n}
+			}
+		}
+		at = max(at, end-1)
+	}
+	return foundValue{}
+}
+
+// cutTime reads a time as RFC 3339, [time.Time.String] and [time.DateTime] write it. size is 0 if the text begins with
+// none, or with one that has no Unix time in nanoseconds.
+func cutTime(text []byte) (t time.Time, size int) {
+	if !hasForm(text, "0000-00-00?00:00:00") {
+		return t, 0
+	}
+	layout := time.DateTime
+	if size = len(layout); text[len(time.DateOnly)] == 'T' {
+		layout = "2006-01-02T15:04:05"
+	}
+	if hasForm(text[size:], ".0") {
+		size = endOfDigits(text, size+1)
+	}
+	for _, zone := range [...]struct{ form, layout string }{{"Z", "Z"}, {"+00:00", "-07:00"}, {"-00:00", "-07:00"}, {" ?0000 ", " -0700 "}} {
+		if hasForm(text[size:], zone.form) {
+			layout, size = layout+zone.layout, size+len(zone.form)
+			break
+		}
+	}
+	t, err := time.Parse(layout, string(text[:size]))
+	if err != nil || t.Year() < 1970 || t.Year() > 2250 {
+		return t, 0
+	}
+	return t, size
+}
+
+func endOfDigits(text []byte, at int) int {
+	for at < len(text) && text[at]-'0' <= 9 {
+		at++
+	}
+	return at
+}
+
+// hasForm reports whether a text begins with a form, in which 0 stands for any digit, and ? for any byte.
+func hasForm(text []byte, form string) bool {
+	for i := range len(form) {
+		if i == len(text) || text[i] != form[i] && form[i] != '?' && (form[i] != '0' || text[i]-'0' > 9) {
+			return false
+		}
+	}
+	return true
+}
