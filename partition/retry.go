@@ -29,16 +29,11 @@ func (a *Activity) AwaitsRepair() bool { return history.IsRepairWait(a.NextAttem
 
 // WhyRepair returns why an activity [Activity.AwaitsRepair].
 func (a *Activity) WhyRepair() reason.Code {
-	if a.NextAttempt.Equal(history.UntilOperator) {
-		return reason.Unencoded
-	}
-	return reason.KeepsFailing
-}
-
-// WhyRepair returns the reason of an activity that [Activity.AwaitsRepair].
-func (a *Activity) WhyRepair() reason.Code {
-	if a.Retry.AwaitsResult() {
+	switch {
+	case a.Retry.AwaitsResult():
 		return reason.WrongResult
+	case a.NextAttempt.Equal(history.UntilOperator):
+		return reason.Unencoded
 	}
 	return reason.KeepsFailing
 }
