@@ -145,6 +145,8 @@ func (x *Execution) keyDecision(e *history.Event) (noted string) {
 			b.Key = x.replay.recorded[x.replay.cursor].Body.(*history.TaskScheduled).Key
 		case b.SinceFirst > 0:
 			b.Key = k.of(first)
+		case kept == nil && b.Retry.AwaitsRepair(): // it only waits, and must not count as a call without an input
+			b.Key = x.newKey(history.KindTimerCreated, b.Name, nil, nil)
 		case kept == nil:
 			b.Key = x.newKey(b.Kind(), b.Name, b.Input, x.inputsOf(b))
 		}

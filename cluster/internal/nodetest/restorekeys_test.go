@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -374,6 +375,48 @@ func TestOpenRunsKeepTheKeysOfTheirPlaces(t *testing.T) {
 		}
 		if p.finish(n, "run", "next", "1"); derived() != 1 || bank.of("run") != "1 1 1" {
 			t.Errorf("the next execution has paid %q, with %d new keys", bank.of("run"), derived())
+		}
+	})
+}
+
+// The task under which a call waits for a repair has the name of the activity, and no input. It is no call of its own.
+func TestWaitForRepairTakesNoKeyFromLaterCalls(t *testing.T) {
+	collect := reprise.NewActivity[reprise.None, reprise.None]("collect")
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var bank keyedBank
+		var isBack atomic.Bool
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, collect, func(ctx context.Context, none reprise.None) (reprise.None, error) {
+				if !isBack.Load() {
+					return none, reprise.RetryAfter(errors.New("503"), time.Millisecond)
+				}
+				return bank.remit(ctx, remittance{Run: "fees", Invoice: "fee"})
+			})
+			reprise.Bind(r, payables, func(o *reprise.Orchestration, _ string) (none reprise.None, _ error) {
+				return none, errors.Join(problemOf(invoiced.Await(o)),
+					problemOf(collect.Call(o, none, reprise.Local())), problemOf(collect.Call(o, none, reprise.Local())))
+			})
+		}
+		p, n := payer{w, reprise.JSON}, w.start("a", 1)
+		w.ready()
+		p.begin(n, "fees", "")
+		time.Sleep(time.Minute)
+		backup, _, _ := w.backUp(n)
+		p.send(n, "fees", "1")
+		time.Sleep(time.Minute)
+		isBack.Store(true)
+		waiting := leader.PendingActivity{Instance: entityRef("fees"), TaskID: *w.status(n, entityRef("fees")).Causes[0].Task}
+		if err := n.RetryNow(p.within(time.Minute), leader.RetryNowRequest{Activity: waiting, Identity: requestNow("retry")}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		before := bank.of("fees")
+		w.crash("a")
+		time.Sleep(time.Hour)
+
+		p.finish(w.restore("x", backup), "fees")
+		if after := bank.of("fees"); before != "fee fee" || after != before {
+			t.Errorf("it has collected %q before the restore, and %q after it", before, after)
 		}
 	})
 }
