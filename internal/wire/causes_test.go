@@ -20,7 +20,7 @@ func TestCauses(t *testing.T) {
 	untaken := history.Untaken{Name: "paid", Update: true, Arrived: at, Bytes: 5, More: 6, Skipped: "s", Replaced: true}
 	for _, v := range []reflect.Value{reflect.ValueOf(cause), reflect.ValueOf(untaken)} {
 		for i := range v.NumField() {
-			if v.Field(i).IsZero() {
+			if v.Field(i).IsZero() && v.Type().Field(i).Tag.Get("json") != "-" { // the others are not for clients
 				t.Errorf("%s is not set", v.Type().Field(i).Name)
 			}
 		}
