@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 
@@ -30,7 +31,7 @@ const customStatus = "custom status"
 // fit returns a *[PayloadError] unless the value to which into points stands for the payload from which it was decoded.
 //
 // With a check, the value is passed on or stored again, so it must lose no field that counts by the rule. Without one, the
-// payload may have extra fields, and may lack some, but not both. In any case, some field of an object must reach its struct.
+// payload may have extra fields, and may lack some, but not both. In any case, some field of an object that has any must reach its struct.
 func fit(c Codec, what string, p history.Payload, into any, check *fieldCheck, rule fields.Rule) (err error) {
 	switch into.(type) {
 	case *None, *Raw, *Outcome:
@@ -93,6 +94,17 @@ func decodeWhole(c Codec, what string, p history.Payload, into any, check *field
 		return err
 	}
 	return fit(c, what, p, into, check, fields.NonEmpty)
+}
+
+// decodeMessage is decodeWhole for an event or an update. There, an empty object is another way to send no data.
+func decodeMessage(c Codec, what string, p history.Payload, into any) error {
+	if err := decodeWhole(c, what, p, into, nil); err != nil || isCustom(c) {
+		return err
+	}
+	if field := fields.PlanOf(reflect.TypeOf(into).Elem()).MissingInEmpty(plainOf(c, p)); field != "" {
+		return decodeError(what, into, fmt.Errorf("it is empty; use omitzero if the field %q may be missing", field))
+	}
+	return nil
 }
 
 // readStored decodes the input of the orchestrator, or a result. It does not return if that does not fit and strict is

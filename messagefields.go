@@ -32,7 +32,7 @@ func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.
 	c := codecs.Unseen(o.codec)
 	value = reflect.New(t).Interface()
 	err = decodeError(what, value, errCodecExits)
-	guard.Run(func() { err = decodeWhole(c, what, data, value, nil) }, func(v any) {
+	guard.Run(func() { err = decodeMessage(c, what, data, value) }, func(v any) {
 		err = decodeError(what, value, errors.New("panic: "+guard.Text(v)))
 	})
 	if codecs.IsTransient(err) {
@@ -83,7 +83,7 @@ func (f *future) readMessage(what string, into any) error {
 	if !o.h.HasWholeValues() || !o.h.MayDecide() {
 		return decodePayload(o.codec, what, f.result, into)
 	}
-	o.parkAt(what, decodeWhole(o.codec, what, f.result, into, nil))
+	o.parkAt(what, decodeMessage(o.codec, what, f.result, into))
 	return nil
 }
 

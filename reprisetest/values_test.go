@@ -76,7 +76,7 @@ func TestAnUpdateThatDoesNotFitIsRefused(t *testing.T) {
 					err := o.WaitUntil(func() bool { return got != nil })
 					return fmt.Sprint(got[0].Approved), err
 				})
-				for _, data := range []reprise.Raw{nil, reprise.Raw(`{"is_approved":true}`), reprise.Raw(`7`)} {
+				for _, data := range []reprise.Raw{nil, reprise.Raw(`{ }`), reprise.Raw(`{"is_approved":true}`), reprise.Raw(`7`)} {
 					if _, err := client.Update(t.Context(), b.Client(), "b", raw, data); !errors.As(err, new(*reprise.PayloadError)) {
 						t.Errorf("the sender of %s got %v", data, err)
 					}

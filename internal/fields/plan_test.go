@@ -102,22 +102,18 @@ type scanned struct {
 }
 
 var scans = map[string]Findings{
-	`{}`:          {Gap: noField("ID")},
-	`{"ID":null}`: {Gap: `the field "ID" is null; use a pointer or omitzero if it may be`},
+	`{}`:          {},
+	`{"ID":null}`: {Gap: `the field "ID" is null, and no other has a value; use a pointer or omitzero if it may be`},
 	`{"ID":1,"Tree":null,"lines":{"a":[null]}}`:                                                            {Gap: "an item is null; use a pointer if it may be"},
 	` { "id" : 1 , "L\u0069nes" : {"a\\":[{"price":1 }],"b":null}, "Any":{"x":[1,"\"}"]}, "Raw":{"y":1}} `: {},
 	`{"ID":1,"extra":{"a":["]"]}}`:                                                                         {MayDrop: true},
 	`{"old":1,"none":null}`:                                                                                {MayDrop: true},
 	`{"user":1}`:                                                                                           {MayDrop: true, Unknown: "user", Missing: "ID", Stray: "user"},
-	`{"lines":{"a":[{},{"Cents":1}]}}`:                                                                     {MayDrop: true, Unknown: "Cents", Missing: "Price", Stray: "Cents", Gap: noField("Price")},
+	`{"lines":{"a":[{},{"Cents":1}]}}`:                                                                     {MayDrop: true, Unknown: "Cents", Missing: "Price", Stray: "Cents"},
 	`{"Tree":{"children":[{"old":1}]}}`:                                                                    {MayDrop: true},
 	`{"Tree":{"hidden":1}}`:                                                                                {MayDrop: true, Unknown: "hidden", Missing: "Name", Stray: "hidden"},
 	"{\"Any\":[\"\xf6\"]}":                                                                                 {BadText: true},
 	"{\"ID\":1,\"Raw\":\"\xf6\",\"x\":\"\xf6\"}":                                                           {MayDrop: true},
-}
-
-func noField(name string) string {
-	return `an object has no field of its type, such as "` + name + `"; use omitzero if that may be missing`
 }
 
 func TestScan(t *testing.T) {

@@ -41,6 +41,17 @@ func (p *Plan) MissingBeside(data []byte, unknown string) string {
 	return s.answer
 }
 
+// MissingInEmpty returns a field of the type that is not optional, if the JSON is an empty object. Otherwise it returns "".
+func (p *Plan) MissingInEmpty(data []byte) (required string) {
+	s := scanner{rest: data}
+	if p.t.Kind() == reflect.Struct && p.is&isOwn == 0 && s.peek() == '{' {
+		if s.rest = s.rest[1:]; !s.more() {
+			required, _ = p.unseen(make([]bool, len(p.members)))
+		}
+	}
+	return required
+}
+
 type scanner struct {
 	Findings
 	rest          []byte
@@ -152,8 +163,9 @@ func (s *scanner) object(p *Plan, ignored []string) {
 	}
 	var room [32]bool
 	seen, unknown := append(room[:0], make([]bool, len(p.members))...), ""
-	reached, asked := false, false
-	for s.rest = s.rest[1:]; s.more(); {
+	s.rest = s.rest[1:]
+	reached, asked, null := s.peek() == '}', false, "" // an empty object only lacks fields
+	for s.more() {
 		name := nameIn(s.text())
 		i, known := p.byName[string(name)]
 		if !known {
@@ -164,8 +176,7 @@ func (s *scanner) object(p *Plan, ignored []string) {
 			if s.peek() != 'n' || m.plan.takesNull() {
 				seen[i], reached = true, true
 			} else if !m.optional { // for the others, null is like no field
-				seen[i] = true
-				s.noteGap("the field %q is null; use a pointer or omitzero if it may be", m.name)
+				seen[i], null = true, m.name
 			}
 			s.value(m.plan, ignored)
 			continue
@@ -191,6 +202,8 @@ func (s *scanner) object(p *Plan, ignored []string) {
 	case reached:
 	case unknown != "" && cmp.Or(required, optional) != "":
 		s.Stray = cmp.Or(s.Stray, unknown)
+	case null != "":
+		s.noteGap("the field %q is null, and no other has a value; use a pointer or omitzero if it may be", null)
 	case required != "":
 		s.noteGap("an object has no field of its type, such as %q; use omitzero if that may be missing", required)
 	}

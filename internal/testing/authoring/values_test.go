@@ -141,7 +141,6 @@ func TestDecodingMakesUpNoZero(t *testing.T) {
 	fitsOnlyBefore[optional](t, `{"is_approved":true}`, `"approved" is missing, and the code would drop the field "is_approved"`)
 	fitsOnlyBefore[optional](t, `{"approved":null,"is_approved":true}`, `"is_approved"`)
 	fitsOnlyBefore[map[string]optional](t, `{"a":{"is_approved":true}}`, `"is_approved"`)
-	fitsOnlyBefore[approval](t, `{}`, `no field of its type, such as "Approved"`)
 	fitsOnlyBefore[webhook](t, `{"is_approved":true}`, `"Approved"`)
 	fitsOnlyBefore[approval](t, `{"approved":null}`, `"Approved" is null`)
 	fitsOnlyBefore[struct{ At time.Time }](t, `{"At":null}`, `"At" is null`)
@@ -151,7 +150,12 @@ func TestDecodingMakesUpNoZero(t *testing.T) {
 
 	var seen string
 	for result, r := range map[string]*reprise.Registry{
-		`{}`: reading[optional](&seen), `{"approved":null}`: reading[optional](&seen), `{"approved":true,"id":1}`: reading[optional](&seen),
+		`{}`: reading[approval](&seen), `{"ID":1,"Note":null,"Meta":{},"more":1}`: reading[struct {
+			ID   int
+			Note string
+			Meta approval
+		}](&seen),
+		`{"approved":null}`: reading[optional](&seen), `{"approved":true,"id":1}`: reading[optional](&seen),
 		`{"id":1}`: reading[struct{}](&seen), `{"P":null,"id":1}`: reading[struct{ P *int }](&seen), `[null]`: reading[[]json.RawMessage](&seen),
 	} {
 		if _, err := resultAt(8, r, history.Payload(result)); err != nil {
