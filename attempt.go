@@ -15,8 +15,8 @@ type AttemptInfo struct {
 	// Key is the idempotency key: all attempts of one activity have the same, and no other
 	// activity has it. Pass it to the services that the activity calls. It stays the same after a
 	// rewind, but not when an undone step is redone, or the orchestration is started again. A step that
-	// runs again after the restore of a backup has its old key if it has its old input. Times from
-	// [Orchestration.Now], and IDs that [Orchestration.NewID] has made for the step, may differ.
+	// runs again after the restore of a backup has its old key if it has its old input. Times,
+	// and IDs that [Orchestration.NewID] has made for the step, may differ.
 	Key string
 	// StepKey is set in an activity that undoes another one for a [Saga]. It is the Key of that step, so a refund can name
 	// a charge whose answer was lost.

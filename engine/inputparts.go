@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"strconv"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -56,6 +57,7 @@ func shared(a, b parts) (parts, parts) {
 // splitter takes one input apart.
 type splitter struct {
 	origins *origins
+	now     time.Time
 	// sparse leaves out zero values. A codec gives these to the fields that a payload lacks.
 	sparse bool
 
@@ -95,6 +97,6 @@ func (s *splitter) walk(path uint64, v any) {
 
 func (s *splitter) add(path uint64, text string, zero bool) {
 	if !zero || !s.sparse {
-		s.parts[path] = xxhash.Sum64(s.origins.steady([]byte(text), nil))
+		s.parts[path] = xxhash.Sum64(s.origins.forReplay([]byte(text), s.now))
 	}
 }

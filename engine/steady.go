@@ -11,20 +11,23 @@ import (
 )
 
 // A step that runs later, or in another order, has other times of the clock and other new IDs in its input. It is still
-// the same step: it keeps its key after a restore, and a replay recognizes it. So both use the steady form of an input,
-// in which these values are replaced by how they were made. All else is data, and stays.
+// the same step: it keeps its key after a restore, and a replay recognizes it. So both use a steady form of an input,
+// in which stand-ins replace these values. All else is data, and stays.
 //
-// Nothing marks a value that comes from the clock, so offsetOf has to guess. If in doubt, it takes a time for data.
+// Nothing marks a time that comes from the clock. A replay has the recorded readings, so it can guess from the digits. A
+// key must not: a restored run reads other times, and a guess that came out otherwise would repeat an effect. So a key
+// leaves out all times, and steps that differ only in these are told apart by their order.
 
 const (
 	// maxFreshIDs bounds the IDs that count as made for one step, and maxMadeIDs those that are known after their step.
 	maxFreshIDs = 8
 	maxMadeIDs  = 10_000
-	// maxInherited bounds the values that are taken from the input of the run.
+	// maxInherited bounds the IDs that are taken from the input of the run.
 	maxInherited = 1000
 	// recentReadings is how many readings of the clock a deadline is compared with.
 	recentReadings = 256
-	maxOffset      = 2 * 366 * 24 * time.Hour
+	// maxOffset is how far from the clock a number can be a Unix time.
+	maxOffset = 400 * 24 * time.Hour
 )
 
 // origins knows the values that the code has got from the execution.
@@ -70,19 +73,14 @@ func (o *origins) tieFresh(key history.StepKey) {
 	o.endFresh()
 }
 
-// steady returns the steady form of a text, which may be the text itself. inherited has further stand-ins, or is nil.
-func (o *origins) steady(text []byte, inherited map[string]string) []byte {
+// steady returns a steady form of a text, which may be the text itself. standIn returns false for data.
+func steady(text []byte, standIn func(v foundValue, text []byte) (string, bool)) []byte {
 	var out []byte
 	copied := 0
 	for v := nextValue(text, 0); v.from < v.to; v = nextValue(text, v.to) {
-		found := text[v.from:v.to]
-		standIn, ok := inherited[string(found)]
-		if !ok {
-			standIn, ok = o.standIn(v, found)
-		}
-		if ok {
-			out = binary.AppendUvarint(append(append(out, text[copied:v.from]...), 0), uint64(len(standIn)))
-			out, copied = append(out, standIn...), v.to
+		if s, ok := standIn(v, text[v.from:v.to]); ok {
+			out = binary.AppendUvarint(append(append(out, text[copied:v.from]...), 0), uint64(len(s)))
+			out, copied = append(out, s...), v.to
 		}
 	}
 	if copied == 0 {
@@ -91,35 +89,60 @@ func (o *origins) steady(text []byte, inherited map[string]string) []byte {
 	return append(out, text[copied:]...)
 }
 
-func (o *origins) standIn(v foundValue, text []byte) (string, bool) {
-	switch v.form {
-	case formOfID:
-		if slices.Contains(o.fresh, string(text)) {
-			return "new", true
+// forKey returns the steady form for a key. inherited has the [inheritedIDs] of the run.
+func (o *origins) forKey(input []byte, now time.Time, inherited map[string]string) []byte {
+	return steady(input, func(v foundValue, text []byte) (string, bool) {
+		if v.form != formOfID {
+			_, ok := v.timeNear(now)
+			return "", ok
 		}
-		standIn, ok := o.made[string(text)]
-		return standIn, ok
-	case formOfTime:
-		if offset, ok := o.offsetOf(v.nanos, false); ok {
-			return offset.String(), true
+		if place, ok := inherited[string(text)]; ok {
+			return place, true
 		}
-	case formOfNumber:
-		for _, unit := range timeUnits {
-			if v.number > math.MaxInt64/unit {
-				break
-			}
-			if offset, ok := o.offsetOf(v.number*unit, true); ok {
-				return offset.String(), true
-			}
+		return o.standInOfID(text)
+	})
+}
+
+// forReplay returns the steady form in which a replay compares inputs.
+func (o *origins) forReplay(input []byte, now time.Time) []byte {
+	return steady(input, func(v foundValue, text []byte) (string, bool) {
+		if v.form == formOfID {
+			return o.standInOfID(text)
+		}
+		nanos, ok := v.timeNear(now)
+		if !ok {
+			return "", false
+		}
+		offset, ok := o.offsetOf(nanos, v.form == formOfNumber)
+		return offset.String(), ok
+	})
+}
+
+func (o *origins) standInOfID(id []byte) (string, bool) {
+	if slices.Contains(o.fresh, string(id)) {
+		return "new", true
+	}
+	standIn, ok := o.made[string(id)]
+	return standIn, ok
+}
+
+// timeNear returns a time in nanoseconds. A number is one if it is at most maxOffset from now, in any unit.
+func (v foundValue) timeNear(now time.Time) (nanos int64, ok bool) {
+	if v.form == formOfTime {
+		return v.nanos, true
+	}
+	for _, unit := range timeUnits {
+		if v.number <= math.MaxInt64/unit && time.Unix(0, v.number*unit).Sub(now).Abs() <= maxOffset {
+			return v.number * unit, true
 		}
 	}
-	return "", false
+	return 0, false
 }
 
 // offsetOf returns what the code has added to a reading of the clock to get a time. The fewer digits the time has, the
 // more easily it fits by chance, and so the more it takes.
 func (o *origins) offsetOf(nanos int64, isNumber bool) (time.Duration, bool) {
-	if len(o.clock) == 0 || nanos < o.clock[0]-int64(maxOffset) || nanos > o.clock[len(o.clock)-1]+int64(maxOffset) {
+	if len(o.clock) == 0 {
 		return 0, false
 	}
 	unit := time.Second
@@ -146,12 +169,12 @@ func (o *origins) offsetOf(nanos int64, isNumber bool) (time.Duration, bool) {
 	return 0, false
 }
 
-// inheritedValues returns stand-ins for what a parent or a client has taken from its own clock, or from NewID, and has put
-// into the input of the run. It would pass other values after a restore, but in the same places.
-func inheritedValues(input []byte) map[string]string {
+// inheritedIDs returns stand-ins for the new IDs that a parent has put into the input of the run. It may pass other ones
+// after a restore, but in the same places.
+func inheritedIDs(input []byte) map[string]string {
 	var all map[string]string
 	for v := nextValue(input, 0); v.from < v.to && len(all) < maxInherited; v = nextValue(input, v.to) {
-		if text := input[v.from:v.to]; all[string(text)] == "" && (v.form == formOfID || v.form == formOfTime && v.nanos%1e9 != 0) {
+		if text := input[v.from:v.to]; v.form == formOfID && all[string(text)] == "" {
 			if all == nil {
 				all = make(map[string]string)
 			}

@@ -10,8 +10,7 @@ import (
 )
 
 // shownSteady puts the stand-ins into angle brackets.
-func shownSteady(o *origins, text string, inherited map[string]string) string {
-	steady, shown := o.steady([]byte(text), inherited), ""
+func shownSteady(steady []byte) (shown string) {
 	for at := 0; at < len(steady); at++ {
 		if steady[at] != 0 {
 			shown += string(steady[at])
@@ -45,7 +44,7 @@ func TestTimesOfTheClockStandAsOffsets(t *testing.T) {
 		`[99999999999999999999,9999999999999999999,000000000]`:                   "",
 		`12027-01-05T09:17:22Z 2027-13-05T09:17:22Z 2027-01-05T09:1`:             "",
 	} {
-		if got := shownSteady(o, text, nil); got != want && (want != "" || got != text) {
+		if got := shownSteady(o.forReplay([]byte(text), last)); got != want && (want != "" || got != text) {
 			t.Errorf("%s counts as %s", text, got)
 		}
 	}
@@ -56,7 +55,7 @@ func TestNewIDStandsForItsStep(t *testing.T) {
 	var o origins
 	expect := func(want string) {
 		t.Helper()
-		if got := shownSteady(&o, "ref-"+one+" 1"+other, nil); !regexp.MustCompile("(?s)^" + want + "$").MatchString(got) {
+		if got := shownSteady(o.forKey([]byte("ref-"+one+" 1"+other), time.Time{}, nil)); !regexp.MustCompile("(?s)^" + want + "$").MatchString(got) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -69,10 +68,23 @@ func TestNewIDStandsForItsStep(t *testing.T) {
 	expect("ref-" + one + " 1<k.*>")
 }
 
-func TestInheritedValuesStandAsTheirPlaces(t *testing.T) {
-	const input = `["2027-01-05T09:17:22.5Z","2027-01-05T09:17:22Z","abcdef01-abcd-8bcd-abcd-abcdefabcdef","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`
-	const want = `["<#0>","2027-01-05T09:17:22Z","<#1>","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`
-	if got := shownSteady(new(origins), input, inheritedValues([]byte(input))); got != want {
+func TestKeyLeavesOutAllTimes(t *testing.T) {
+	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
+	for text, want := range map[string]string{
+		`["2027-01-05T09:17:22.5Z","2031-01-05T00:00:00+01:00"]`:             `["<>","<>"]`,
+		fmt.Sprint(now.Unix(), now.AddDate(1, 0, 0).UnixMilli(), 1234567890): "<> <> 1234567890",
+		`["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`:          `["2027-01-05","0001-01-01T00:00:00Z",9223372036854775807]`,
+	} {
+		if got := shownSteady(new(origins).forKey([]byte(text), now, nil)); got != want {
+			t.Errorf("%s counts as %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestInheritedIDsStandAsTheirPlaces(t *testing.T) {
+	input := []byte(`["abcdef01-abcd-8bcd-abcd-abcdefabcdef","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`)
+	const want = `["<#0>","abcdef01-abcd-4bcd-abcd-abcdefabcdef"]`
+	if got := shownSteady(new(origins).forKey(input, time.Time{}, inheritedIDs(input))); got != want {
 		t.Errorf("got %s", got)
 	}
 }

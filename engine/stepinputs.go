@@ -291,7 +291,7 @@ func (x *Execution) mustRepeatInput(step askedStep, recorded recordedInput) bool
 // What the code has probably done, and what helps.
 const (
 	sameBuild = "with another input, although the same program has recorded the step; the likely cause is a range over a map, " +
-		"or the host's time or a random or outside value in the input; make the code deterministic, and let it ask for the steps in their recorded order"
+		"or the host's time or zone, or a random or outside value in the input; make the code deterministic, and let it ask for the steps in their recorded order"
 	changedOrder = ", so one step would get the result of another; the likely cause is a range over a map, or a release that has " +
 		"changed the order of a list; let the code ask for the steps in their recorded order"
 )
@@ -311,7 +311,7 @@ func (h *Handle) stopForInput(step askedStep, event int, recorded, why string) {
 
 // split takes an input of the step apart. One that cannot be read has no parts: its key may be gone, or its type.
 func (h *Handle) split(step askedStep, input history.Payload) (_ splitter, readable bool) {
-	s := splitter{origins: &h.x.keys.origins, sparse: !step.isPlain()}
+	s := splitter{origins: &h.x.keys.origins, now: h.x.now, sparse: !step.isPlain()}
 	text := step.plain(input)
 	if readable = !text.Encrypted(); s.sparse && len(input) > 0 {
 		decoded, err := step.inputs.(readableInputs).AsJSON(input)

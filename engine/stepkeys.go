@@ -33,7 +33,7 @@ type stepKeys struct {
 	// kept is the decision from before a rewind that the next one repeats, or nil.
 	kept *keptDecision
 	origins
-	// inherited has the [inheritedValues] of the run. knowsInherited is set once they are read.
+	// inherited has the [inheritedIDs] of the run. knowsInherited is set once they are read.
 	inherited      map[string]string
 	knowsInherited bool
 	// requests are the keys of [Handle.NewKey].
@@ -293,7 +293,7 @@ func (x *Execution) digest(salt history.ExecutionID, kind history.Kind, name str
 	}
 	hash := sha256.New()
 	hash.Write(head)
-	hash.Write(x.keys.steady(input, x.inherited(inputs)))
+	hash.Write(x.keys.forKey(input, x.now, x.inherited(inputs)))
 	hash.Sum(sum[:0])
 	return sum
 }
@@ -301,7 +301,7 @@ func (x *Execution) digest(salt history.ExecutionID, kind history.Kind, name str
 func (x *Execution) inherited(inputs Inputs) map[string]string {
 	if k := &x.keys; !k.knowsInherited {
 		if input := (askedStep{inputs: inputs}).plain(x.started.Input); !input.Encrypted() {
-			k.inherited, k.knowsInherited = inheritedValues(input), true
+			k.inherited, k.knowsInherited = inheritedIDs(input), true
 		}
 	}
 	return x.keys.inherited

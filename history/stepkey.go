@@ -15,7 +15,7 @@ import (
 // it is the same when a restored cluster repeats the step on another path:
 //
 //	seed = HMAC(the cluster's secret, task hub, instance ID, generation of that ID)
-//	key  = hash(seed, name of the step, the steady form of its input, count among equal steps)
+//	key  = hash(seed, name of the step, its input without times and new IDs, count among equal steps)
 //
 // The leader gives each execution its seed, and the engine derives the keys. Each key is recorded with its step, and is
 // never derived again. So a later release may compute other inputs, or hash them in another way.

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,9 +55,6 @@ func (b *keyedBank) remit(ctx context.Context, r remittance) (none reprise.None,
 	attempt := reprise.Attempt(ctx)
 	if r.Key == "" {
 		r.Key = attempt.Key
-	}
-	if r.Invoice == "" {
-		r.Invoice = strconv.Itoa(r.Due.Hour())
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,10 +102,10 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 		r.Reference, r.Made = o.Now().String(), o.Now().Add(time.Hour).Unix()
 		return problemOf(remit.Call(o, r))
 	},
-	"appointed": func(o *reprise.Orchestration, r remittance) error {
-		hour, err := strconv.Atoi(r.Invoice)
-		r.Invoice, r.Due, r.Made = "", time.Date(2000, 3, 1, hour, 0, 0, 0, time.UTC), o.Now().UnixMilli()
-		return errors.Join(err, problemOf(remit.Call(o, r)))
+	"in-seconds": func(o *reprise.Orchestration, r remittance) error {
+		r.Reference = o.Now().Format(time.RFC3339) + o.Now().Add(90*time.Minute).Format(time.DateTime)
+		r.Due, r.Made = o.Now().Truncate(time.Hour), o.Now().Add(30*time.Second).Unix()
+		return problemOf(remit.Call(o, r))
 	},
 	"referenced": func(o *reprise.Orchestration, r remittance) error {
 		r.Reference = o.NewID()
@@ -227,7 +223,6 @@ func TestRestoredStepsHaveTheirOldKeys(t *testing.T) {
 	for name, codecs := range map[string][2]reprise.Codec{"JSON": {reprise.JSON, reprise.JSON}, "encrypted": {before, rotated}, "nonce": {nonceCodec{}, nonceCodec{}}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				time.Sleep(7*time.Second + 123456789) // a real clock shows no round times
 				var bank keyedBank
 				w.bind, w.options = bank.bind, []reprise.RegistryOption{reprise.WithCodec(codecs[0])}
 				p, n := payer{w, codecs[0]}, w.start("a", 3)
