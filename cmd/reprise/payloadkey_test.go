@@ -257,7 +257,7 @@ func TestNoSecretInFilesOrLogs(t *testing.T) {
 			}
 			command(key, 0, "let-fail", "@safe@1")
 			shown += command(key, 0, "call", "@safe@1", "put", "--data", s.json("signal"))
-			command(key, 0, "start", "crash", "--id", "c1")
+			command(key, 0, "start", "crash", "--id", "c1", "--input", `""`)
 			for !strings.Contains(command(key, 0, "status", "c1"), "panicked") { // which parks it
 				time.Sleep(10 * time.Millisecond)
 			}
