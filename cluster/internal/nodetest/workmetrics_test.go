@@ -82,7 +82,7 @@ func bindSpread(r *reprise.Registry, _ string) {
 	reprise.Bind(r, activities["lengthy"], anHour)
 	reprise.Bind(r, activities["capped"], anHour)
 	reprise.LimitActivity(r, activities["capped"], reprise.ActivityLimits{AtOnce: 1})
-	reprise.Bind(r, activities["failing"], func(context.Context, int) (int, error) { return 0, reprise.NewError("refused", fmt.Sprintf("not now")) })
+	reprise.Bind(r, activities["failing"], func(context.Context, int) (int, error) { return 0, reprise.NewError("refused", "not now") })
 }
 
 func TestWorkThatWaitsIsCountedOnce(t *testing.T) {

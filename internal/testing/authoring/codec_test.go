@@ -205,7 +205,7 @@ func TestUnexportedFields(t *testing.T) {
 	if _, err := reprise.EncodePayload(reprise.JSON, "x", &opaqueMessage{xxx_hidden_N: 5}); err == nil {
 		t.Error("a protobuf message has lost its data")
 	}
-	for _, fine := range []any{struct{}{}, time.Now(), &emptyMessage{}, hiddenNode{}, purses.Key("a"), struct{ time.Time }{}, big.NewInt(1)} {
+	for _, fine := range []any{struct{}{}, time.Now(), &emptyMessage{}, hiddenNode{note: ""}, purses.Key("a"), struct{ time.Time }{}, big.NewInt(1)} {
 		if _, err := reprise.EncodePayload(reprise.JSON, "x", fine); err != nil {
 			t.Errorf("%T: %v", fine, err)
 		}
