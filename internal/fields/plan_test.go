@@ -124,6 +124,35 @@ func TestScan(t *testing.T) {
 	}
 }
 
+func TestNullsAloneAreNoValue(t *testing.T) {
+	plan := PlanOf(reflect.TypeFor[scanned]())
+	for text, fits := range map[string]bool{
+		`{"ID":null,"Tree":null}`:  false,
+		`{"lines":null,"ID":null}`: false,
+		`{"ID":null,"lines":{}}`:   true,
+		`{"Tree":null}`:            true,
+	} {
+		if gap := plan.Scan([]byte(text)).Gap; (gap == "") != fits {
+			t.Errorf("%s: got the gap %q", text, gap)
+		}
+	}
+}
+
+func TestEmptyObjectLacksFieldsBehindPointers(t *testing.T) {
+	type loop *loop
+	for of, want := range map[reflect.Type]string{
+		reflect.TypeFor[userID]():     "ID",
+		reflect.TypeFor[*userID]():    "ID",
+		reflect.TypeFor[**userID]():   "ID",
+		reflect.TypeFor[*ownStamps](): "",
+		reflect.TypeFor[loop]():       "",
+	} {
+		if got := PlanOf(of).MissingInEmpty([]byte("{}")); got != want {
+			t.Errorf("%v: got %q, want %q", of, got, want)
+		}
+	}
+}
+
 // A scan finds an unknown field exactly if encoding/json does.
 func FuzzScan(f *testing.F) {
 	for text := range scans {

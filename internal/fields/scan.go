@@ -44,12 +44,20 @@ func (p *Plan) MissingBeside(data []byte, unknown string) string {
 // MissingInEmpty returns a field of the type that is not optional, if the JSON is an empty object. Otherwise it returns "".
 func (p *Plan) MissingInEmpty(data []byte) (required string) {
 	s := scanner{rest: data}
-	if p.t.Kind() == reflect.Struct && p.is&isOwn == 0 && s.peek() == '{' {
+	if p = p.pointee(); p.t.Kind() == reflect.Struct && p.is&isOwn == 0 && s.peek() == '{' {
 		if s.rest = s.rest[1:]; !s.more() {
 			required, _ = p.unseen(make([]bool, len(p.members)))
 		}
 	}
 	return required
+}
+
+// pointee returns the plan behind all plain pointers. p may be nil.
+func (p *Plan) pointee() *Plan {
+	for p != nil && p.is == 0 && p.t.Kind() == reflect.Pointer && p.elem != p {
+		p = p.elem
+	}
+	return p
 }
 
 type scanner struct {
@@ -115,9 +123,7 @@ func (s *scanner) text() (quoted []byte) {
 
 // value skips a value. p is nil if nothing in it matters. ignored is from the structs around it.
 func (s *scanner) value(p *Plan, ignored []string) {
-	for p != nil && p.is == 0 && p.t.Kind() == reflect.Pointer && p.elem != p {
-		p = p.elem
-	}
+	p = p.pointee()
 	first := s.peek()
 	if p != nil && (p.is&isOwn != 0 || p.is == isAny && p.t.NumMethod() > 0) { // the latter is a oneof
 		s.MayDrop, p = s.MayDrop || (first == '{' || first == '[') && p.t != reflect.TypeFor[json.RawMessage](), nil
@@ -165,6 +171,7 @@ func (s *scanner) object(p *Plan, ignored []string) {
 	seen, unknown := append(room[:0], make([]bool, len(p.members))...), ""
 	s.rest = s.rest[1:]
 	reached, asked, null := s.peek() == '}', false, "" // an empty object only lacks fields
+	hasValue := false
 	for s.more() {
 		name := nameIn(s.text())
 		i, known := p.byName[string(name)]
@@ -173,8 +180,8 @@ func (s *scanner) object(p *Plan, ignored []string) {
 		}
 		if i >= 0 {
 			m := &p.members[i]
-			if s.peek() != 'n' || m.plan.takesNull() {
-				seen[i], reached = true, true
+			if isNull := s.peek() == 'n'; !isNull || m.plan.takesNull() {
+				seen[i], reached, hasValue = true, true, hasValue || !isNull
 			} else if !m.optional { // for the others, null is like no field
 				seen[i], null = true, m.name
 			}
@@ -182,11 +189,16 @@ func (s *scanner) object(p *Plan, ignored []string) {
 			continue
 		}
 		asked = asked || s.asked != "" && s.asked == string(name)
-		reached = reached || isListed(ignored, string(name))                                       // an earlier form of the struct had it
+		if isListed(ignored, string(name)) { // an earlier form of the struct had it
+			reached, hasValue = true, hasValue || s.peek() != 'n'
+		}
 		if s.MayDrop = true; unknown == "" && s.peek() != 'n' && !ignores(ignored, string(name)) { // null says nothing
 			unknown = string(name)
 		}
 		s.value(nil, nil)
+	}
+	if null != "" && !hasValue { // nulls that fit do not excuse one that does not
+		reached = false
 	}
 	if reached && unknown == "" && !asked {
 		return
