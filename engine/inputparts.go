@@ -14,7 +14,7 @@ import (
 type parts map[uint64]uint64
 
 // An input that a replay does not have is known by two parts: the sum of its bytes, and the key of its step, which is a sum
-// of its steady form.
+// of it without any times.
 const (
 	wholePath = iota + 1
 	keyPath
