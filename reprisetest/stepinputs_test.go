@@ -248,6 +248,23 @@ func TestChangedOrderIsFoundInHugeInputsWithTimesAndIDs(t *testing.T) {
 	}
 }
 
+func TestLargeInputsThatDifferOnlyInADateAreNotAlike(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		s := newWageOffice(reprise.JSON, func(o *reprise.Orchestration, release int) error {
+			month := time.January
+			return eachMinute(waysToPay["local"], func(_ *reprise.Orchestration, w *wage, _ int) {
+				w.Text, w.Due = strings.Repeat("x", 3000), time.Date(2030, month, 1, 0, 0, 0, 0, time.UTC)
+				if month++; month == time.February && release == 2 {
+					w.Cents++
+				}
+			}, "Ann Ann Ann")(o, 1)
+		})
+		s.open(t, start, 1, reprisetest.MayPark())
+		s.deploy(2)
+		s.expect(t, "Ann Ann Ann", false)
+	})
+}
+
 func TestReleaseThatRestoresTheOrderUnparksTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newWageOffice(reprise.JSON, eachMinute(waysToPay["activity"], nil, "Zoe Bob Ann", "Bob Zoe Ann"))
