@@ -35,6 +35,8 @@ const (
 	endsWithBlock   limit = "A sleep that comes due after the function of its block has returned ends only with the block, and returns `ErrCanceled`."
 	mayHaveTaken    limit = "A rewind lets the code go on with an update that it may have taken, even if the caller has got `ErrEnded`."
 	parksLater      limit = "If another release changes the order of a list that the run has not received, a step can see the result of another before the run parks."
+	tenMinutes      limit = "A call is canceled if it has not ended ten minutes after the function of its block has succeeded."
+	positionKeys    limit = "A run that began before release 0.7 has keys that stand for positions, so a restore can repeat or skip its steps."
 	inBackground    limit = "The status names no call of `Background`, unless it is a step of a saga."
 )
 

@@ -401,3 +401,12 @@ func TestRewindTakesAnotherBranch(t *testing.T) {
 	race := Step{Do: Race, Steps: []Step{step(Event), {Do: Saga, Steps: []Step{step(Charge)}}}}
 	checkUnderBothRules(t, Case{Programs: []Program{repaired(RewindRedo, step(Charge), race, step(Charge, Held, Declined))}})
 }
+
+// The interrupted function has committed, and runs again in the same attempt.
+func TestInterruptedLocalActivityMayRepeatItsOnce(t *testing.T) {
+	check(t, Case{Programs: []Program{{Steps: []Step{{Do: Debit, With: features{Local, Silent}}}}}})
+}
+
+func TestSilentCallOutlastsItsOrchestrator(t *testing.T) {
+	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{pay(Silent)}}}}}})
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 var (
@@ -47,10 +48,17 @@ func (o *order) playInvoices(ctx context.Context, e *evidence) error {
 	o.beforeRestore.Done()
 	<-o.restored
 	o.note("the backup is restored")
+	if in, problem := o.client.Status(ctx, o.currentRoot()); problem == nil && in.Status == history.Suspended { // since the backup
+		o.tolerate("resume", o.client.Resume(ctx, o.currentRoot(), ""))
+	}
 	again := slices.Clone(o.program.Steps)
 	slices.Reverse(again)
 	if err = errors.Join(err, send(again)); err == nil {
-		o.settle(e, judge.payments)
+		o.settle(e, func(j judge) {
+			if !positionKeys.excuses(slices.Contains(o.with, OldRules)) {
+				j.payments()
+			}
+		})
 	}
 	return err
 }
