@@ -107,7 +107,9 @@ func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a repr
 }
 
 // isAlwaysLate reports whether each attempt of a step times out. Without a retry option, it would hold its run for a day.
-func (s Step) isAlwaysLate() bool { return s.has(Stubborn) && s.has(Timeout, Hangs) }
+func (s Step) isAlwaysLate() bool {
+	return s.has(Timeout, Hangs) && (s.has(Stubborn) || s.has(Yields) && s.has(Callback))
+}
 
 func activityOption(s Step, f Feature) reprise.ActivityOption {
 	switch f {

@@ -410,3 +410,7 @@ func TestInterruptedLocalActivityMayRepeatItsOnce(t *testing.T) {
 func TestSilentCallOutlastsItsOrchestrator(t *testing.T) {
 	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{pay(Silent)}}}}}})
 }
+
+func TestCompletionFromOutsideThatIsAlwaysLate(t *testing.T) {
+	check(t, Case{Programs: []Program{{Steps: []Step{pay(Timeout, Yields, Callback)}}}})
+}
