@@ -92,6 +92,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.HandOver(ctx)
 	handedOver := time.Now()
 	n.finishActivities(ctx)
+	n.awaitLocalFunctions(ctx, began)
 	if needed := n.serveOthers(ctx, began); needed {
 		n.rememberGoWorkers()
 	}
@@ -133,6 +134,12 @@ func (n *Node) finishActivities(ctx context.Context) {
 	n.runner.AwaitResults(ctx)
 	if lost := n.runner.GiveUp(); lost > 0 {
 		n.log.Warn("cut off activities; they run again, or fail if they run at most once", "activities", lost, "stop-grace", n.cfg.stopGrace())
+	}
+}
+
+// awaitLocalFunctions waits within the grace for local activities that run on after their attempt or their turn.
+func (n *Node) awaitLocalFunctions(ctx context.Context, began time.Time) {
+	for n.code.AbandonedLocals() > 0 && time.Since(began) < n.cfg.stopGrace() && chans.Sleep(ctx, othersPause) {
 	}
 }
 

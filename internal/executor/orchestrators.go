@@ -154,6 +154,9 @@ func NewOrchestrators(registry *reprise.Registry, options Options) *Orchestrator
 	}
 }
 
+// AbandonedLocals is [Activities.Abandoned] for local activities.
+func (e *Orchestrators) AbandonedLocals() int { return e.activities.Abandoned() }
+
 // Episode implements leader.Executor. It returns when the user's code yields, however
 // long that takes, because Go cannot stop it. Code that takes longer than
 // [Options.TurnLimit] is logged. If ctx is done when the code yields, the outcome is

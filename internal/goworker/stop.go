@@ -58,7 +58,9 @@ func (w *Worker) stop(hopeless <-chan struct{}) {
 	if running, _ := w.attempts.unrecorded(); len(running) > 0 {
 		w.cfg.Log.Info("waiting for activities before the stop", "activities", len(running), "stop-grace", max(w.cfg.StopGrace, 0))
 	}
-	await(w.cfg.StopGrace, func() bool { return finished() && !w.attempts.anyRunsOn() })
+	await(w.cfg.StopGrace, func() bool {
+		return finished() && !w.attempts.anyRunsOn() && w.orchestrators.AbandonedLocals() == 0
+	})
 	running, _ := w.attempts.unrecorded()
 	w.attempts.abort()
 	if len(running) > 0 {

@@ -414,3 +414,11 @@ func TestSilentCallOutlastsItsOrchestrator(t *testing.T) {
 func TestCompletionFromOutsideThatIsAlwaysLate(t *testing.T) {
 	check(t, Case{Programs: []Program{{Steps: []Step{pay(Timeout, Yields, Callback)}}}})
 }
+
+// The stop gives the turn up, and another host repeats the step.
+func TestStopWaitsForLocalFunctions(t *testing.T) {
+	slow := Step{Do: Charge, With: features{Local, Lengthy}, Fates: []Fate{{Do: Stop, At: Began}}}
+	for _, with := range []features{nil, {Workers}} {
+		check(t, Case{With: with, Programs: []Program{{Scene: Payroll, Steps: []Step{slow, pay()}}}})
+	}
+}
