@@ -92,7 +92,6 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.HandOver(ctx)
 	handedOver := time.Now()
 	n.finishActivities(ctx)
-	n.awaitLocalFunctions(ctx, began)
 	if needed := n.serveOthers(ctx, began); needed {
 		n.rememberGoWorkers()
 	}
@@ -111,6 +110,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		}
 		cancel()
 	}
+	defer n.awaitLocalFunctions(ctx, began) // only the shutdown ends all turns
 	return n.shutdown()
 }
 

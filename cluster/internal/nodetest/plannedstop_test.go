@@ -320,3 +320,28 @@ func TestRemoveWaitsForANodeThatStops(t *testing.T) {
 		}
 	})
 }
+
+// No other node takes the partition, so the turn goes on until the node ends.
+func TestOnlyNodeWaitsForALocalFunction(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var did ledger
+		slow, run := reprise.NewActivity[int, int]("stop.slow", reprise.Local()), reprise.NewOrchestrator[int, int]("stop.local")
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, run, func(o *reprise.Orchestration, n int) (int, error) { return slow.Call(o, n) })
+			reprise.Bind(r, slow, func(_ context.Context, n int) (int, error) {
+				did.write("began")
+				time.Sleep(10 * time.Second) // simulated
+				did.write("returned")
+				return n, nil
+			})
+		}
+		n := w.start("a", 1)
+		w.ready()
+		w.launch(n, startOf(run.Name(), "s", 1))
+		w.until("it runs", func() bool { return len(did.read()) == 1 })
+		if w.stopNodes(t.Context(), 0, "a"); len(did.read()) != 2 {
+			t.Errorf("the node has stopped after %q", did.read())
+			time.Sleep(time.Minute) // for the end of the bubble
+		}
+	})
+}
