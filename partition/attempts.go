@@ -73,7 +73,11 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 	if err != nil {
 		return err
 	}
-	if !rewind.Succeeded(m.Event.Body) || !m.Event.HasNote() {
+	reported, err := writingOf(m.Event)
+	if err != nil {
+		return err
+	}
+	if reported == nil || !rewind.Succeeded(m.Event.Body) {
 		if err := closeWriters(s, a, r, activity.Writing, false); err != nil {
 			return err
 		}

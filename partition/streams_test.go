@@ -370,3 +370,13 @@ func TestResultsAndProgressLeaveSoundRows(t *testing.T) {
 		t.Errorf("a purge has left the progress %q, %v", progress, err)
 	}
 }
+
+// A result by hand has a note, too, but that names no writer.
+func TestResultFromOutsideRetractsTheItemsOfTheAttempt(t *testing.T) {
+	in := newWritingInstance(t, 1)
+	in.write(0, nil, itemsOf("s", 0, 0, `"a"`))
+	byHand := history.Event{Body: &history.TaskCompleted{}, Extra: history.Note{FromOutside: true}.Extra()}
+	if err := endActivity(in, anAddress, in.r, 0, &InboxMessage{Event: byHand}); err != nil || in.r.Streams.Open != 0 {
+		t.Errorf("%d writers are open, %v", in.r.Streams.Open, err)
+	}
+}
