@@ -87,7 +87,7 @@ func (o *order) play(e *evidence) {
 	for _, f := range append(features{o.program.Scene}, o.program.With...) {
 		o.meet(f)
 	}
-	ctx, cancel := context.WithTimeout(o.ctx, patience)
+	ctx, cancel := context.WithTimeout(o.ctx, o.patience)
 	defer cancel()
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
