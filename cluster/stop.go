@@ -26,7 +26,7 @@ const (
 	recordOvertime = 2 * time.Second
 	// stopTogether is how much later than this node another one may begin to stop, and still get its results recorded.
 	stopTogether = 2 * time.Second
-	othersPause  = 50 * time.Millisecond
+	stopPoll     = 50 * time.Millisecond
 )
 
 // longestGrace keeps sums of times from overflowing if the setting means "for ever".
@@ -139,7 +139,7 @@ func (n *Node) finishActivities(ctx context.Context) {
 
 // awaitLocalFunctions waits within the grace for local activities that run on after their attempt or their turn.
 func (n *Node) awaitLocalFunctions(ctx context.Context, began time.Time) {
-	for n.code.AbandonedLocals() > 0 && time.Since(began) < n.cfg.stopGrace() && chans.Sleep(ctx, othersPause) {
+	for n.code.AbandonedLocals() > 0 && time.Since(began) < n.cfg.stopGrace() && chans.Sleep(ctx, stopPoll) {
 	}
 }
 
@@ -162,7 +162,7 @@ func (n *Node) serveOthers(ctx context.Context, began time.Time) (needed bool) {
 		if !logged {
 			n.log.Info("waiting for the activities of other nodes, which need this one for a majority", "activities", busy)
 		}
-		if !chans.Sleep(ctx, othersPause) {
+		if !chans.Sleep(ctx, stopPoll) {
 			return needed
 		}
 	}

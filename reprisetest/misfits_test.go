@@ -37,7 +37,7 @@ func TestASkippedEventShowsUntilOneFits(t *testing.T) {
 		shows := func(want bool) {
 			t.Helper()
 			for _, pause := range []time.Duration{5 * time.Second, time.Hour} { // it moves, and then it stands still
-				time.Sleep(pause)
+				time.Sleep(pause) // simulated; the overview must name it at both ages
 				now, err := c.Overview(ctx)
 				succeeds(t, err)
 				in, err := c.Status(ctx, run.ID())
@@ -88,7 +88,7 @@ func TestTheAdviceForARenamedFieldKeepsItsValue(t *testing.T) {
 			ctx, c := t.Context(), mayPark(start)(t, r).Client()
 			run, err := client.Run(ctx, c, order, before{3000})
 			succeeds(t, err)
-			time.Sleep(10 * time.Minute)
+			time.Sleep(10 * time.Minute) // simulated; the run meets the new type
 			answer, err := c.Why(ctx, run.ID())
 			succeeds(t, err)
 			advice := fmt.Sprint(answer.Advice)

@@ -39,7 +39,7 @@ func TestAdviceForARangeOverAMapNamesTheOrder(t *testing.T) {
 				if s.open(t, start, 1, reprisetest.MayPark()); s.host != "n1" {
 					s.Crash() // or the worker would not replay
 				}
-				time.Sleep(3 * time.Minute)
+				time.Sleep(3 * time.Minute) // simulated; the code runs again
 				in, err := s.Client().Status(t.Context(), "wages")
 				if err != nil || len(in.Causes) == 0 || in.Causes[0].Code != "other-order" || !strings.Contains(in.Parked, "#change-the-order-of-a-list") {
 					t.Fatalf("parked for %q, with %+v: %v", in.Parked, in.Causes, err)

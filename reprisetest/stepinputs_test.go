@@ -403,7 +403,7 @@ func TestProgramMustRepeatItsTimes(t *testing.T) {
 func TestReleaseThatSwapsTwoDeadlinesParksTheRun(t *testing.T) {
 	for _, late := range []time.Duration{0, 77 * time.Second, 77*time.Second + 123456789} {
 		synctest.Test(t, func(t *testing.T) {
-			time.Sleep(late)
+			time.Sleep(late) // simulated; the clock has other digits in each case
 			s := newWageOffice(reprise.JSON, func(o *reprise.Orchestration, release int) error {
 				due := []time.Time{o.Now().AddDate(0, 0, release), o.Now().AddDate(0, 0, 3-release)}
 				next := func(_ *reprise.Orchestration, w *wage, _ int) { w.Due, due = due[0], due[1:] }

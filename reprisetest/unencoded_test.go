@@ -64,7 +64,7 @@ func TestARetryRepeatsAnActivityWhoseResultWasLost(t *testing.T) {
 			ctx, c := t.Context(), mayPark(start)(t, r).Client()
 			run, err := client.Run(ctx, c, order, 1)
 			succeeds(t, err)
-			time.Sleep(time.Hour)
+			time.Sleep(time.Hour) // simulated; nothing may repeat the activity
 			in, err := c.Status(ctx, run.ID())
 			if err != nil || len(in.Causes) != 1 || in.Causes[0].Code != "unencoded" || calls.Load() != 1 {
 				t.Fatalf("after %d calls, it waits for %v, %v", calls.Load(), in.Causes, err)

@@ -17,7 +17,7 @@ import (
 // waitsForResult returns the task under which a run waits for a result that fits.
 func waitsForResult(t *testing.T, c *client.Client, id history.InstanceID) int32 {
 	t.Helper()
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // simulated; the code sees the result
 	in, err := c.Status(t.Context(), id)
 	if err != nil || in.Parked != "" || len(in.Causes) != 1 || !in.Causes[0].AwaitsResult() || !in.Causes[0].NeedsPerson || in.Causes[0].LastFailure == "" {
 		t.Fatalf("it is %v, parked for %q, and waits for %+v: %v", in.Status, in.Parked, in.Causes, err)
@@ -53,7 +53,7 @@ func TestWrongResultByHandWaitsForAnother(t *testing.T) {
 				n, ctx := start(t, s.registry()), t.Context()
 				_, err := client.Run(ctx, n.Client(), tillOrder, 0, client.WithID(id))
 				succeeds(t, err)
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated; the step uses up its attempts
 				in, err := n.Client().Status(ctx, id)
 				succeeds(t, err)
 				task := *in.Causes[0].Task
@@ -72,7 +72,7 @@ func TestWrongResultByHandWaitsForAnother(t *testing.T) {
 					t.Errorf("now: %+v, %v", now.Troubles, err)
 				}
 				succeeds(t, c.act(ctx, n.Client(), task))
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated; the run ends
 				if in, err := n.Client().Status(ctx, id); err != nil || in.Status != c.status {
 					t.Errorf("it is %v, and waits for %v: %v", in.Status, in.Waiting, err)
 				}
@@ -91,10 +91,10 @@ func TestWrongResultByTokenWaitsForAnother(t *testing.T) {
 			ctx := t.Context()
 			succeeds(t, c.CompleteActivity(ctx, token, typo))
 			succeeds(t, client.ResolveFailed(ctx, c, "order", waitsForResult(t, c, "order"), errSoldOut))
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // simulated; the run fails
 			succeeds(t, c.Rewind(ctx, "order", ""))
 			succeeds(t, client.Resolve(ctx, c, "order", waitsForResult(t, c, "order"), receipt{"x"}))
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // simulated; the run ends
 			if in, err := c.Status(ctx, "order"); err != nil || string(in.Output) != `{"Ref":"x"}` {
 				t.Errorf("it is %v with %s: %v", in.Status, in.Output, err)
 			}
@@ -102,9 +102,9 @@ func TestWrongResultByTokenWaitsForAnother(t *testing.T) {
 		"during a cancellation": func(t *testing.T, c *client.Client, token string) {
 			ctx := t.Context()
 			succeeds(t, client.Cancel(ctx, c, "order"))
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated; the code sees the cancellation
 			succeeds(t, c.CompleteActivity(ctx, token, typo))
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated; the code sees the result
 			if in, err := c.Status(ctx, "order"); err != nil || in.Status != history.Canceled || len(in.ToCheck) != 1 {
 				t.Errorf("it is %v, with %v to check: %v", in.Status, in.ToCheck, err)
 			}
@@ -121,7 +121,7 @@ func TestWrongResultByTokenWaitsForAnother(t *testing.T) {
 				c := start(t, r).Client()
 				_, err := client.Run(t.Context(), c, order, 0, client.WithID("order"))
 				succeeds(t, err)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // simulated; the activity hands out its token
 				if then(t, c, <-tokens); len(tokens) > 0 {
 					t.Error("the activity has run again")
 				}

@@ -330,7 +330,7 @@ func TestOnlyNodeWaitsForALocalFunction(t *testing.T) {
 			reprise.Bind(r, run, func(o *reprise.Orchestration, n int) (int, error) { return slow.Call(o, n) })
 			reprise.Bind(r, slow, func(_ context.Context, n int) (int, error) {
 				did.write("began")
-				time.Sleep(10 * time.Second) // simulated
+				time.Sleep(10 * time.Second) // simulated; it ignores its context, within the grace
 				did.write("returned")
 				return n, nil
 			})

@@ -395,19 +395,19 @@ func TestWaitForRepairTakesNoKeyFromLaterCalls(t *testing.T) {
 		p, n := payer{w, reprise.JSON}, w.start("a", 1)
 		w.ready()
 		p.begin(n, "fees", "")
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the run reaches its wait
 		backup, _, _ := w.backUp(n)
 		p.send(n, "fees", "1")
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the step waits for a repair
 		isBack.Store(true)
 		waiting := leader.PendingActivity{Instance: entityRef("fees"), TaskID: *w.status(n, entityRef("fees")).Causes[0].Task}
 		if err := n.RetryNow(p.within(time.Minute), leader.RetryNowRequest{Activity: waiting, Identity: requestNow("retry")}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // simulated; the repaired steps run
 		before := bank.of("fees")
 		w.crash("a")
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // simulated; the old cluster is gone
 
 		p.finish(w.restore("x", backup), "fees")
 		if after := bank.of("fees"); before != "fee fee" || after != before {

@@ -131,14 +131,14 @@ func TestAReleaseEndsALongBackOff(t *testing.T) {
 		start := func() {
 			w.start("n1", 1)
 			w.ready()
-			time.Sleep(10 * time.Second)
+			time.Sleep(10 * time.Second) // simulated; the cluster settles
 		}
 		start()
 		w.launch(w.nodes["n1"], startOf(shopOrder.Name(), "order", "ordinary"))
 		for s.attempts.Load() < 9 { // it then waits for more than four minutes
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated; polls
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated; the last failure is recorded
 		answer, err := w.nodes["n1"].Why(s.within(time.Minute), refOf("order"))
 		if text := fmt.Sprint(answer.Advice); err != nil || !strings.Contains(text, "--waits-for") || !strings.Contains(text, "--failure") {
 			t.Errorf("why: %s, %v", text, err)
