@@ -27,6 +27,11 @@ var (
 	// ErrOtherOrchestrator: the ID of [StartOnce] belongs to a run of another orchestrator. Nothing was started or
 	// sent. It is also ErrExists.
 	ErrOtherOrchestrator = fmt.Errorf("%w by another orchestrator", ErrExists)
+	// ErrOtherInput: the ID of [StartOnce] belongs to a run with another input. Nothing was started. It is also ErrExists.
+	ErrOtherInput = fmt.Errorf("%w by a run with another input", ErrExists)
+	// ErrAlreadyRan: a run with the ID has ended, and retention has deleted it with its result. Nothing was started or
+	// sent. It is also ErrExists. [Client.Purge] frees the ID.
+	ErrAlreadyRan = fmt.Errorf("%w by a run that retention has deleted", ErrExists)
 	// ErrInvalid: the request is not valid.
 	ErrInvalid = fmt.Errorf("%w: invalid request", ErrRefused)
 	// ErrTooLarge: a payload is over the limit.
@@ -137,6 +142,8 @@ var reasons = map[string]answer{
 	"invalid":         {err: ErrInvalid},
 
 	"other-orchestrator": {err: ErrOtherOrchestrator},
+	"other-input":        {err: ErrOtherInput},
+	"already-ran":        {err: ErrAlreadyRan},
 }
 
 var byCode = map[codes.Code]answer{

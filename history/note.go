@@ -95,6 +95,12 @@ type Note struct {
 	Key string
 	// FromOutside is set on a [TaskCompleted] whose result a client has sent, by a token or by hand.
 	FromOutside bool
+	// Once is set on the decision to start a child with a chosen ID, unless that repeats an earlier start on purpose. The
+	// message with the start then has Run, the [ExecutionID.Short] of the execution with which the parent was started.
+	Once bool
+	Run  uint64
+	// ReadOnly is set on the result of an operation by a Go worker if it has neither changed the state nor sent anything.
+	ReadOnly bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -267,7 +273,7 @@ func (n Note) Extra() []byte {
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
-		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside))
+		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -316,6 +322,9 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Binary(c, &n.LostKeys)
 	c.Bool(&n.MoreLostKeys)
 	c.Bool(&n.FromOutside)
+	c.Bool(&n.Once)
+	pack.Number(c, &n.Run)
+	c.Bool(&n.ReadOnly)
 }
 
 // bodyField stores a body that may be nil.

@@ -178,6 +178,11 @@ type Record struct {
 	Quiet bool
 	// Generation tells the executions with this ID apart; see generations.go.
 	Generation int64
+	// Chosen is set if somebody has chosen the ID. Input then stands for the input of a client's start, and ParentRun is
+	// the [history.Note].Run of a child's. All three stay when the run continues as new; see usedids.go.
+	Chosen    bool
+	Input     history.InputDigest
+	ParentRun uint64
 	// rewoundUpdates is when the newest update was sent that the code may have taken before a rewind; see
 	// refusedupdates.go. It stays when the run continues as new.
 	rewoundUpdates time.Time
@@ -207,7 +212,8 @@ func (r *Record) Encode() []byte {
 			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil,
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
-			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0))
+			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0,
+			r.Chosen, len(r.Input) > 0, r.ParentRun != 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -334,6 +340,9 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Text(c, &r.Above.By)
 	pack.Text(c, &r.Above.Reason)
 	pack.Number(c, &r.Generation)
+	c.Bool(&r.Chosen)
+	pack.Binary(c, &r.Input)
+	pack.Number(c, &r.ParentRun)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

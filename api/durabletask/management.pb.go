@@ -100,7 +100,10 @@ type CreateInstanceRequest struct {
 	// Reprise only: where the run needs a place.
 	Queue *QueueEntry `protobuf:"bytes,50020,opt,name=queue,proto3" json:"queue,omitempty"`
 	// Reprise only: the client has generated instance_id for this start, so no run has had it before.
-	RandomId      bool `protobuf:"varint,50021,opt,name=random_id,json=randomId,proto3" json:"random_id,omitempty"`
+	RandomId bool `protobuf:"varint,50021,opt,name=random_id,json=randomId,proto3" json:"random_id,omitempty"`
+	// Reprise only: stands for the input when starts with one ID are compared. A client sets it if equal values may have
+	// other bytes, as under encryption.
+	InputDigest   []byte `protobuf:"bytes,50022,opt,name=input_digest,json=inputDigest,proto3" json:"input_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +227,13 @@ func (x *CreateInstanceRequest) GetRandomId() bool {
 		return x.RandomId
 	}
 	return false
+}
+
+func (x *CreateInstanceRequest) GetInputDigest() []byte {
+	if x != nil {
+		return x.InputDigest
+	}
+	return nil
 }
 
 // OrchestrationIdReusePolicy lists the statuses in which an existing instance may be
@@ -2365,7 +2375,7 @@ var File_reprise_durabletask_v1_management_proto protoreflect.FileDescriptor
 
 const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\n" +
-	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\xf6\x06\n" +
+	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\x9b\a\n" +
 	"\x15CreateInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -2381,7 +2391,8 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\vrequestTime\x125\n" +
 	"\atimeout\x18ц\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12:\n" +
 	"\x05queue\x18\xe4\x86\x03 \x01(\v2\".reprise.durabletask.v1.QueueEntryR\x05queue\x12\x1d\n" +
-	"\trandom_id\x18\xe5\x86\x03 \x01(\bR\brandomId\x1a7\n" +
+	"\trandom_id\x18\xe5\x86\x03 \x01(\bR\brandomId\x12#\n" +
+	"\finput_digest\x18\xe6\x86\x03 \x01(\fR\vinputDigest\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x02\n" +

@@ -31,8 +31,10 @@ type CallEntityRequest struct {
 	Operation          string                    `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	Input              []byte                    `protobuf:"bytes,3,opt,name=input,proto3,oneof" json:"input,omitempty"`
 	ParentTraceContext *durabletask.TraceContext `protobuf:"bytes,4,opt,name=parent_trace_context,json=parentTraceContext,proto3" json:"parent_trace_context,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// As in SendMessageRequest. A call that has had no effect does not use it up.
+	MessageId     string `protobuf:"bytes,5,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CallEntityRequest) Reset() {
@@ -91,6 +93,13 @@ func (x *CallEntityRequest) GetParentTraceContext() *durabletask.TraceContext {
 		return x.ParentTraceContext
 	}
 	return nil
+}
+
+func (x *CallEntityRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
 }
 
 // CallEntityResponse has the result of the operation, or its failure.
@@ -453,13 +462,15 @@ var File_reprise_v1_entities_proto protoreflect.FileDescriptor
 const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\n" +
 	"\x19reprise/v1/entities.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\"\xcf\x01\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\"\xee\x01\n" +
 	"\x11CallEntityRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x19\n" +
 	"\x05input\x18\x03 \x01(\fH\x00R\x05input\x88\x01\x01\x12V\n" +
-	"\x14parent_trace_context\x18\x04 \x01(\v2$.reprise.durabletask.v1.TraceContextR\x12parentTraceContextB\b\n" +
+	"\x14parent_trace_context\x18\x04 \x01(\v2$.reprise.durabletask.v1.TraceContextR\x12parentTraceContext\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x05 \x01(\tR\tmessageIdB\b\n" +
 	"\x06_input\"\x82\x01\n" +
 	"\x12CallEntityResponse\x12\x1b\n" +
 	"\x06result\x18\x01 \x01(\fH\x00R\x06result\x88\x01\x01\x12D\n" +

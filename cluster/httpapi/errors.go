@@ -55,6 +55,8 @@ var statuses = []struct {
 	{leader.ErrIndex, http.StatusConflict, "index"},
 	{leader.ErrExists, http.StatusConflict, "exists"},
 	{leader.ErrOtherOrchestrator, http.StatusConflict, "other-orchestrator"},
+	{leader.ErrOtherInput, http.StatusConflict, "other-input"},
+	{leader.ErrAlreadyRan, http.StatusConflict, "already-ran"},
 	{leader.ErrNotEnded, http.StatusConflict, "not-ended"},
 	{leader.ErrReplaced, http.StatusConflict, "replaced"},
 	{cluster.ErrNeedsUpgrade, http.StatusConflict, "refused"},

@@ -48,6 +48,8 @@ var statuses = []struct {
 	{cluster.ErrThawed, codes.FailedPrecondition, "refused"},
 	{leader.ErrExists, codes.AlreadyExists, "exists"},
 	{leader.ErrOtherOrchestrator, codes.AlreadyExists, "other-orchestrator"},
+	{leader.ErrOtherInput, codes.AlreadyExists, "other-input"},
+	{leader.ErrAlreadyRan, codes.AlreadyExists, "already-ran"},
 	{leader.ErrNotFound, codes.NotFound, "not-found"},
 	{cluster.ErrNoNode, codes.NotFound, "no-node"},
 	{cluster.ErrRemovalRefused, codes.FailedPrecondition, "refused"},

@@ -18,6 +18,10 @@ var (
 	ErrExists = errors.New("orchestration instance already exists")
 	// ErrOtherOrchestrator: see [StartRequest].SameOrchestrator. Nothing was done.
 	ErrOtherOrchestrator = errors.New("the ID belongs to a run of another orchestrator")
+	// ErrOtherInput: the start would use the run that has its ID, but that has got another input. Nothing was done.
+	ErrOtherInput = errors.New("the ID belongs to a run with another input")
+	// ErrAlreadyRan: retention has deleted a run with the ID, which the reuse policy protects. Nothing was done.
+	ErrAlreadyRan = errors.New("orchestration instance already exists: a run with this ID has ended, and retention has deleted it")
 	// ErrNotFound: there is no such instance.
 	ErrNotFound = errors.New("no such instance")
 	// ErrRequestExpired: the request was first sent before the window in which answers are
@@ -76,6 +80,9 @@ const (
 	codeNoQueue   = 7
 	codeUnhandled = 8 // only in the receipt of an update; see [partition.FreeMessageID]
 	codeOtherName = 9
+
+	codeOtherInput = 10
+	codeAlreadyRan = 11
 )
 
 // rememberedErrors has the error of each code. Only these errors are remembered.
@@ -89,6 +96,9 @@ var rememberedErrors = [...]error{
 	codeQueueFull: ErrQueueFull,
 	codeNoQueue:   ErrNoQueue,
 	codeOtherName: ErrOtherOrchestrator,
+
+	codeOtherInput: ErrOtherInput,
+	codeAlreadyRan: ErrAlreadyRan,
 }
 
 func codeOf(err error) uint8 {

@@ -99,6 +99,8 @@ var codes = []struct {
 	{121, leader.ErrFrozen},
 	{122, leader.ErrIndex},
 	{140, leader.ErrOtherOrchestrator},
+	{141, leader.ErrOtherInput},
+	{142, leader.ErrAlreadyRan},
 	{150, leader.ErrSuspendedAbove},
 }
 
