@@ -118,18 +118,6 @@ func (o *origins) forReplay(input []byte, now time.Time) []byte {
 	})
 }
 
-// hasOtherTime reports whether an input has a time that a replay does not take for one of the clock.
-func (o *origins) hasOtherTime(input []byte, now time.Time) bool {
-	for v := nextValue(input, 0); v.from < v.to; v = nextValue(input, v.to) {
-		if nanos, isTime := v.timeNear(now); isTime && v.form != formOfID {
-			if _, ofClock := o.offsetOf(nanos, v.form == formOfNumber); !ofClock {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 func (o *origins) standInOfID(id []byte) (string, bool) {
 	if slices.Contains(o.fresh, string(id)) {
 		return "new", true

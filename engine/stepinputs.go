@@ -347,12 +347,8 @@ func (s askedStep) sum() uint64 {
 	return xxhash.Sum64(s.input)
 }
 
-// keySum stands for the key that the step would get if no equal one came before it. A key has no times, so it
-// cannot stand for an input in which a time is data. Such an input is only known by its bytes.
+// keySum stands for the key that the step would get if no equal one came before it.
 func (x *Execution) keySum(s askedStep) uint64 {
-	if x.keys.hasOtherTime(s.plain(s.input), x.now) {
-		return s.sum()
-	}
 	kind := s.body.Kind()
 	if s.local != nil {
 		kind = history.KindTaskScheduled

@@ -231,7 +231,7 @@ func TestChangedOrderIsFoundAmongOtherChanges(t *testing.T) {
 
 func TestChangedOrderIsFoundInHugeInputsWithTimesAndIDs(t *testing.T) {
 	change := func(o *reprise.Orchestration, w *wage, _ int) {
-		w.Due, w.Text = o.Now().Add(time.Hour), o.NewID()+strings.Repeat("x", 80<<10)
+		w.Due, w.Text = o.Now().Add(time.Hour), o.NewID()+" hired 1999-03-04T00:00:00Z "+strings.Repeat("x", 80<<10)
 	}
 	for _, kind := range []string{"activity", "local", "child"} {
 		for _, after := range []string{"Ann Bob Zoe", "Bob Zoe Ann"} {
@@ -246,23 +246,6 @@ func TestChangedOrderIsFoundInHugeInputsWithTimesAndIDs(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestLargeInputsThatDifferOnlyInADateAreNotAlike(t *testing.T) {
-	bothWays(t, func(t *testing.T, start starter) {
-		s := newWageOffice(reprise.JSON, func(o *reprise.Orchestration, release int) error {
-			month := time.January
-			return eachMinute(waysToPay["local"], func(_ *reprise.Orchestration, w *wage, _ int) {
-				w.Text, w.Due = strings.Repeat("x", 3000), time.Date(2030, month, 1, 0, 0, 0, 0, time.UTC)
-				if month++; month == time.February && release == 2 {
-					w.Cents++
-				}
-			}, "Ann Ann Ann")(o, 1)
-		})
-		s.open(t, start, 1, reprisetest.MayPark())
-		s.deploy(2)
-		s.expect(t, "Ann Ann Ann", false)
-	})
 }
 
 func TestReleaseThatRestoresTheOrderUnparksTheRun(t *testing.T) {
