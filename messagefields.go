@@ -29,20 +29,10 @@ type screened struct{}
 
 // tryMessage decodes a message as a t, unseen by the code. what names the value in errors.
 func (o *Orchestration) tryMessage(what string, data history.Payload, t reflect.Type) (value any, err error) {
-	return o.tryDecoding(what, t, func(c Codec, into any) error { return decodeMessage(c, what, data, into) })
-}
-
-// tryResult is the same for the result of an activity.
-func (o *Orchestration) tryResult(what string, data history.Payload, t reflect.Type) error {
-	_, err := o.tryDecoding(what, t, func(c Codec, into any) error { return decodeWhole(c, what, data, into, nil) })
-	return err
-}
-
-func (o *Orchestration) tryDecoding(what string, t reflect.Type, decode func(c Codec, into any) error) (value any, err error) {
 	c := codecs.Unseen(o.codec)
 	value = reflect.New(t).Interface()
 	err = decodeError(what, value, errCodecExits)
-	guard.Run(func() { err = decode(c, value) }, func(v any) {
+	guard.Run(func() { err = decodeMessage(c, what, data, value) }, func(v any) {
 		err = decodeError(what, value, errors.New("panic: "+guard.Text(v)))
 	})
 	if codecs.IsTransient(err) {

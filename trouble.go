@@ -92,7 +92,8 @@ func (a *attempts) takeResult(p *engine.Promise) {
 	why, refused := "", false
 	if a.out != nil {
 		why, refused = a.o.h.RefusesResult(p, func() *history.Failure {
-			return FailureOf(a.o.codec, a.o.tryResult("output of "+a.future.what, p.Result, a.out))
+			_, err := a.o.tryMessage("output of "+a.future.what, p.Result, a.out)
+			return FailureOf(a.o.codec, err)
 		})
 	}
 	if !refused {

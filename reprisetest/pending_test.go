@@ -87,6 +87,30 @@ func TestFailuresOfAnOutsideProgram(t *testing.T) {
 	})
 }
 
+func TestEmptyCallbackIsNoVerdict(t *testing.T) {
+	type verdict struct{ Approved bool }
+	synctest.Test(t, func(t *testing.T) {
+		ask, order := reprise.NewActivity[int, verdict]("ask"), reprise.NewOrchestrator[int, verdict]("order")
+		r, tokens := reprise.NewRegistry(), make(chan string, 2)
+		reprise.Bind(r, ask, func(ctx context.Context, _ int) (verdict, error) {
+			tokens <- reprise.Attempt(ctx).Token()
+			return verdict{}, reprise.ErrPending
+		})
+		reprise.Bind(r, order, func(o *reprise.Orchestration, _ int) (verdict, error) { return ask.Call(o, 1) })
+		c := reprisetest.Start(t, r).Client()
+		if _, err := client.Run(t.Context(), c, order, 0, client.WithID("order")); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.CompleteActivity(t.Context(), <-tokens, []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute) // the run would have ended by now
+		if in, err := c.Status(t.Context(), "order"); err != nil || in.Status != history.Running {
+			t.Errorf("the run is %v with the output %s, %v; want it to wait for a verdict", in.Status, in.Output, err)
+		}
+	})
+}
+
 func TestResolveGivesAResultByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, orders, result := startLab(t)

@@ -83,7 +83,7 @@ func (c *client) interfere(ctx context.Context, ref leader.InstanceRef) {
 		case 1:
 			return node.Cancel(ctx, leader.CancelRequest{Instance: ref, Identity: who})
 		case 2:
-			return node.Resolve(ctx, leader.ResolveRequest{Activity: activity, Result: history.Payload("{}"), Identity: who})
+			return node.Resolve(ctx, leader.ResolveRequest{Activity: activity, Result: history.Payload(`{"Attempt":0}`), Identity: who})
 		default:
 			return node.Suspend(ctx, leader.SuspendRequest{Instance: ref, Identity: who})
 		}
