@@ -38,7 +38,7 @@ type sight struct {
 	Canceled bool      `json:",omitempty"` // its scope was, at its end
 	Release  release   `json:",omitempty"` // of the code
 
-	// BlockReturned is set for a sleep that has outlasted the function of a block around it.
+	// BlockReturned is set for a step that has outlasted the function of a block around it.
 	BlockReturned time.Time `json:",omitzero"`
 }
 

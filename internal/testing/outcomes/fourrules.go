@@ -113,7 +113,7 @@ func (j judge) owedWork(r run, s Step, saw *sight) {
 		return
 	}
 	if len(j.requestsOf(r, s)) > 0 && saw.is(canceled) && !s.has(attemptLimits...) &&
-		!tenMinutes.excuses(saw.To.Sub(saw.From) >= 10*time.Minute) {
+		!tenMinutes.excuses(!saw.BlockReturned.IsZero() && saw.To.Sub(saw.BlockReturned) >= 10*time.Minute) {
 		j.complain(owedIsFinished, "%s had begun, and nothing around it has failed: %s", s.Path, saw.Error)
 	}
 	if s.Do != Handler || j.replies[s.Path] == nil {

@@ -215,6 +215,7 @@ func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
 	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
+	saw.BlockReturned = f.block.firstReturn()
 	if saw.end(err); f.trial.canary {
 		saw.Release = f.process.release
 	}
@@ -248,7 +249,6 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		return f.keep(o, s, f.message)
 	case Sleep:
 		_, err := await(o, f, s, timerByRelease(o, f.process.release))
-		f.seen.of(s.Path).BlockReturned = f.block.firstReturn()
 		return nil, err
 	case Silence:
 		return nil, silence(o)

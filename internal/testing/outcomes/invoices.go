@@ -55,7 +55,9 @@ func (o *order) playInvoices(ctx context.Context, e *evidence) error {
 	slices.Reverse(again)
 	if err = errors.Join(err, send(again)); err == nil {
 		o.settle(e, func(j judge) {
-			if !positionKeys.excuses(slices.Contains(o.with, OldRules)) {
+			if positionKeys.excuses(slices.Contains(o.with, OldRules)) {
+				j.sceneEnds(nil)
+			} else {
 				j.payments()
 			}
 		})
