@@ -102,7 +102,7 @@ func (c *code) Start(ctx context.Context, task leader.ActivityTask, beat func(hi
 }
 
 // Abandoned returns how many functions of activities run on after their attempt.
-func (c *code) Abandoned() int { return c.activities.Abandoned() }
+func (c *code) Abandoned() int { return c.activities.Abandoned() + c.AbandonedLocals() }
 
 // Operations implements [leader.EntityExecutor].
 func (c *code) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {

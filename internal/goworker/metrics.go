@@ -40,7 +40,9 @@ var metrics = []metric{
 		return float64(len(w.offer.About.Sides))
 	}),
 	gauge("reprise_worker_activity_slots", "How many attempts of activities can run in the worker at a time.", func(w *Worker) float64 { return float64(w.cfg.Limits[history.ActivityWork]) }),
-	gauge("reprise_worker_activities_abandoned", "Functions of activities that still run although their attempt is over.", func(w *Worker) float64 { return float64(w.attempts.code.Abandoned()) }),
+	gauge("reprise_worker_activities_abandoned", "Functions of activities that still run although their attempt is over.", func(w *Worker) float64 {
+		return float64(w.attempts.code.Abandoned() + w.orchestrators.AbandonedLocals())
+	}),
 	gauge("reprise_worker_episodes_stuck", "Episodes that have not yielded for longer than ten seconds.", func(w *Worker) float64 { return float64(w.orchestrators.CountStuck()) }),
 	gauge("reprise_worker_executions_kept", "Executions that are kept in memory between episodes.", func(w *Worker) float64 { return float64(w.orchestrators.Kept().Executions) }),
 	gauge("reprise_worker_executions_kept_bytes", "Approximate memory of the kept executions.", func(w *Worker) float64 { return float64(w.orchestrators.Kept().Bytes) }),

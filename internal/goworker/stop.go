@@ -67,6 +67,9 @@ func (w *Worker) stop(hopeless <-chan struct{}) {
 		w.cfg.Log.Warn("cut off activities; they run again, or fail if they run at most once", "activities", len(running),
 			"names", slices.Compact(slices.Sorted(slices.Values(running))), "stop-grace", max(w.cfg.StopGrace, 0))
 	}
+	if left := w.orchestrators.AbandonedLocals(); left > 0 {
+		w.cfg.Log.Warn("stopped while functions of local activities still ran", "activities", left, "stop-grace", max(w.cfg.StopGrace, 0))
+	}
 	await(recordOvertime, finished)
 	if _, results := w.attempts.unrecorded(); results > 0 {
 		w.cfg.Log.Warn("stopped before the cluster confirmed the results of activities; they may run again", "activities", results)
