@@ -40,6 +40,7 @@ func (n *Node) follow(ctx context.Context) {
 			n.log.Debug("not settled in a cluster yet", "error", err)
 		}
 		n.dispatcher.Nudge()
+		n.dispatcher.StoreSightings()
 		if s := idle.Of(ctx); s != nil && n.directory.Any() {
 			s.Stir() // workers change things without a write
 		}
@@ -142,6 +143,7 @@ func (n *Node) processLost(name peer.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.stopping {
+		n.tasks.Go(func() { n.dispatcher.AwaitAnswer(name) })
 		n.tasks.Go(func() { n.dispatcher.Audit(name) })
 	}
 }

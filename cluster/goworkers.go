@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -104,28 +103,21 @@ func (n *Node) refusesGoWorker(hub history.TaskHub) error {
 	return nil
 }
 
-// rememberGoWorkers stores which workers may have attempts. It is for a stop after which no majority is left that
-// could tell the next process.
-func (n *Node) rememberGoWorkers() {
-	workers := slices.DeleteFunc(n.dispatcher.Sightings(), func(s local.Sighting) bool {
-		return s.Node == n.self && s.NodeProcess == n.process && len(s.Sides) == 0 && !n.gateway.Awaits(s.Hub, s.Process)
-	})
-	if len(workers) == 0 {
-		return
-	}
-	if err := n.data.TryUpdate(func(r *local.Record) { r.GoWorkers = workers }); err != nil {
-		n.log.Warn("could not store which workers have activities; these may run again", "error", err)
-	}
+// goWorkersToIndex returns the Go workers that get attempts. The dispatcher has seen each of them by then.
+func (n *Node) goWorkersToIndex() []history.Worker {
+	all := n.directory.WithGoActivities()
+	n.dispatcher.SeeGoWorkers(n.directory.WithGoActivities)
+	return all
 }
 
-// expectGoWorkers makes the leaders wait for the workers that the last process has stored.
-func (n *Node) expectGoWorkers() {
-	workers := n.data.Record().GoWorkers
-	if len(workers) == 0 {
-		return
-	}
-	n.dispatcher.Expect(workers)
-	if err := n.data.TryUpdate(func(r *local.Record) { r.GoWorkers = nil }); err != nil {
-		n.log.Warn("could not remove the stored workers; the next start waits for them again", "error", err)
-	}
+func (n *Node) storeSightings(workers []local.Sighting) error {
+	return n.data.TryUpdate(func(r *local.Record) { r.GoWorkers = workers })
+}
+
+// storeLastSightings is for a planned stop. The next process waits only for workers that may have attempts, and only
+// if no majority is left that could tell it.
+func (n *Node) storeLastSightings(majorityStays bool) {
+	n.dispatcher.StoreLastSightings(func(s local.Sighting) bool {
+		return majorityStays || s.Node == n.self && s.NodeProcess == n.process && len(s.Sides) == 0 && !n.gateway.Awaits(s.Hub, s.Process)
+	})
 }

@@ -419,16 +419,16 @@ func (n *Node) connect() {
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
 		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses(), Witnessed: n.directory.Witnessed,
-		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
+		Gateway: n.gateway, GoWorkers: n.goWorkersToIndex, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence,
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
 			return n.members.LastSilence(n.layouts.Current(), present)
 		},
-		BoundAs: n.boundAs, Isolated: n.access.Isolates,
+		BoundAs: n.boundAs, Isolated: n.access.Isolates, StoreSightings: n.storeSightings,
 		EarlierHubs: n.goIndex.Hubs(), EarlierSDKHubs: n.goIndex.HubsWithSDKs(),
 	})
 	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
-	n.expectGoWorkers()
+	n.dispatcher.Expect(n.data.Record().GoWorkers)
 	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
 	n.permits = route.NewPermits(n.relay, n.router)
 	n.held = backups.NewHeld()

@@ -92,9 +92,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.HandOver(ctx)
 	handedOver := time.Now()
 	n.finishActivities(ctx)
-	if needed := n.serveOthers(ctx, began); needed {
-		n.rememberGoWorkers()
-	}
+	needed := n.serveOthers(ctx, began)
+	n.storeLastSightings(!needed)
 	if time.Since(handedOver) > time.Second { // long enough to win an election
 		n.HandOver(ctx)
 	}

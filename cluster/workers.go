@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -56,12 +57,33 @@ func (n *Node) prepareWorkers() {
 		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoSides: n.gateway.Sides, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		TakeResult: func(r leader.ActivityResult) bool { return n.runner.TakeResult(r) },
+		StoreIfAlone: func(file string, content []byte) error {
+			if !n.isOnlyNode() {
+				return nil
+			}
+			return n.data.ReplaceFile(file, content)
+		},
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.RetryOnWorkers()
 			}
 		},
 	}, n.goCode)
+	if !n.isOnlyNode() {
+		return
+	}
+	stored, err := lastwords.Load(n.cfg.FS, n.cfg.FS.PathJoin(n.cfg.DataDir, workers.SlowAttemptsFile))
+	if err == nil && len(stored) > 0 {
+		err = n.directory.WitnessStored(stored)
+	}
+	if err != nil {
+		n.log.Warn("could not read which activities workers run; these may run again", "error", err)
+	}
+}
+
+func (n *Node) isOnlyNode() bool {
+	l := n.data.Record().Layout
+	return l != nil && len(l.Nodes) == 1
 }
 
 // Leaders do not know which workers are connected. The node that answers a client adds that.

@@ -66,6 +66,8 @@ type Config struct {
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.
 	Gateway   *gateway.Gateway
 	GoWorkers func() []history.Worker
+	// StoreSightings, which may be nil, durably replaces the workers that the next process gets for [Dispatcher.Expect].
+	StoreSightings func([]local.Sighting) error
 	// Nearness says how near a node with Go workers is. Nil: all are far.
 	Nearness func(peer.NodeID) nearby.Nearness
 	// PartitionOf returns the partition of an instance. It is needed with Gateway.

@@ -58,6 +58,7 @@ func goWorkOf(u slots.User, options *history.TaskOptions) goWork {
 func (d *Dispatcher) GoWorkersChanged() {
 	d.indexing.Lock()
 	all := d.cfg.GoWorkers()
+	d.StoreSightings() // before a new worker gets an attempt
 	unchanged := len(all) == 0 && len(d.inGo.Load().groups) == 0
 	d.inGo.Store(newGoIndex(d.cfg.Self, all, d.cfg.Nearness))
 	d.indexing.Unlock()
@@ -155,7 +156,7 @@ func (g goGroup) capacity(node peer.NodeID, options *history.TaskOptions) (sum i
 
 // goRoom returns how many more attempts the Go workers of a node take, as far as this node knows.
 func (t *target) goRoom(group goGroup, work goWork, capacity int, now time.Time) int {
-	if capacity == 0 || t.takesNoWork() || now.Before(t.limited[hubScope(work.Hub)]) || t.holds[work.User].sending && t.isHeld(work.User, now) {
+	if capacity == 0 || t.avoided || t.takesNoWork() || now.Before(t.limited[hubScope(work.Hub)]) || t.holds[work.User].sending && t.isHeld(work.User, now) {
 		return 0
 	}
 	if h, held := t.goHolds[work]; held && now.Sub(h.since) < h.pause {
@@ -294,7 +295,7 @@ func (d *Dispatcher) goObstacle(group goGroup, u slots.User, options *history.Ta
 		case h.verdict == verdictLimited:
 			limited = cmp.Or(limited, errWorkersLimited)
 		case held || t.goRoom(group, work, capacity, now) == 0:
-			full = cmp.Or(full, withReason(errWorkersFull, cmp.Or(h.reason, t.whyGoWorkersFull(u.Hub))))
+			full = cmp.Or(full, withReason(errWorkersFull, cmp.Or(t.whyAvoided(), h.reason, t.whyGoWorkersFull(u.Hub))))
 		default:
 			return nil
 		}

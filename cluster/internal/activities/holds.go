@@ -83,6 +83,9 @@ func (t *target) forgetOldHolds(now time.Time) {
 
 // whyFull reports whether a node has no room for an activity, and says who has it if that is known.
 func (t *target) whyFull(u slots.User, only history.TaskHub, spare int, now time.Time) (reason string, full bool) {
+	if t.avoided {
+		return t.whyAvoided(), true
+	}
 	if h, held := t.holds[u]; held {
 		return h.reason, true
 	}

@@ -50,6 +50,19 @@ func (v verdict) sent() verdict {
 func (d *Dispatcher) send(t *target) {
 	for {
 		d.mu.Lock()
+		switch {
+		case t.avoided && len(t.queue) > 0:
+			unsent := d.recall(t)
+			d.mu.Unlock()
+			d.tellRefused(unsent)
+			continue
+		case t.mustAnswerFirst():
+			d.mu.Unlock()
+			if !d.answers(t) {
+				d.lostContact(t)
+			}
+			continue
+		}
 		count, size := 0, 0
 		for count < len(t.queue) && count < runBatch && size < runBatchBytes {
 			size += taskBytes(&t.queue[count])
@@ -66,6 +79,7 @@ func (d *Dispatcher) send(t *target) {
 		answer, err := d.offer(t, tasks)
 		if err != nil {
 			answer.Verdicts = make([]verdict, len(tasks)) // the node took none of them
+			d.lostContact(t)
 		}
 		d.settle(t, tasks, answer, err == nil)
 		clear(tasks) // the rest of the queue shares their array
@@ -122,7 +136,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	d.mu.Lock()
 	sending, others := d.sendingBytes, t.others
 	if heard {
-		t.others = answer.Others
+		t.others, t.answered = answer.Others, time.Now()
 	}
 	for activity, n := range answer.Overdue {
 		t.overdue[activity] = n
@@ -165,7 +179,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 		d.stop(t.name, stop)
 	}
 	d.tellLost(t.name, lost)
-	d.tellLeaders(refused, (*leader.Leader).AttemptsRefused)
+	d.tellRefused(refused)
 	if moreMemory {
 		d.runner.tellCrowdedOut()
 	}

@@ -19,6 +19,7 @@ import (
 
 // target is a node that runs activities.
 type target struct {
+	liveness
 	name         peer.NodeID
 	process      uint64
 	names        []string // of the activities, sorted
@@ -85,7 +86,7 @@ func (t *target) room(m *demand, now time.Time) int {
 		return 0
 	}
 	u, scope, spare := m.User, m.scope, m.spare
-	if now.Before(t.fullUntil) || now.Before(t.limited[u.Activity]) || now.Before(t.limited[scope]) || t.isHeld(u, now) || t.takesNoWork() {
+	if t.avoided || now.Before(t.fullUntil) || now.Before(t.limited[u.Activity]) || now.Before(t.limited[scope]) || t.isHeld(u, now) || t.takesNoWork() {
 		return 0
 	}
 	room := t.slotsFor(u, spare, t.others)
@@ -158,8 +159,9 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 		t = newTarget(name)
 		d.targets[name] = t
 	}
+	var unsent []leader.AttemptID
 	if t.process != offer.Process {
-		t.fullUntil, t.full = time.Time{}, false
+		t.fullUntil, t.full, t.avoided, unsent = time.Time{}, false, false, d.recall(t)
 		clear(t.holds)
 		clear(t.goHolds)
 		clear(t.overdue)
@@ -168,6 +170,7 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 	t.process, t.names, t.capacity = offer.Process, slices.Sorted(slices.Values(offer.Activities)), offer.Capacity
 	d.starved = false
 	d.mu.Unlock()
+	d.tellRefused(unsent)
 	d.tellRoom()
 }
 
@@ -175,15 +178,16 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 // attempts that it ran are lost.
 func (d *Dispatcher) RemoveTarget(name peer.NodeID, dead bool) {
 	d.mu.Lock()
-	var lost []leader.AttemptID
+	var lost, unsent []leader.AttemptID
 	if dead {
+		if t := d.targets[name]; t != nil {
+			unsent = d.recall(t)
+			d.noteLoss(t)
+		}
 		for id, a := range d.attempts {
 			if a.to == name && d.lose(id, nil) {
 				lost = append(lost, id)
 			}
-		}
-		if t := d.targets[name]; t != nil {
-			d.noteLoss(t)
 		}
 		delete(d.targets, name)
 	} else if t := d.targets[name]; t != nil {
@@ -191,6 +195,7 @@ func (d *Dispatcher) RemoveTarget(name peer.NodeID, dead bool) {
 	}
 	d.mu.Unlock()
 	d.tellLost(name, lost)
+	d.tellRefused(unsent)
 }
 
 // heard notes how many attempts a node runs for leaders on other nodes.
@@ -198,15 +203,6 @@ func (d *Dispatcher) heard(node peer.NodeID, others int) {
 	d.mu.Lock()
 	if t := d.targets[node]; t != nil {
 		t.others = others
-	}
-	d.mu.Unlock()
-}
-
-// Avoid gives a node no work for a while, because its process may be gone.
-func (d *Dispatcher) Avoid(node peer.NodeID) {
-	d.mu.Lock()
-	if t := d.targets[node]; t != nil {
-		t.fullUntil = time.Now().Add(fullPause)
 	}
 	d.mu.Unlock()
 }

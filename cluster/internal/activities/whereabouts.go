@@ -29,6 +29,10 @@ type whereabouts struct {
 	all map[workerProcess]*sighting
 	// missed says when the last worker of a task hub has gone that did not reach another node in time.
 	missed map[history.TaskHub]time.Time
+
+	storing sync.Mutex // guards the fields below; it comes before mu
+	stored  map[workerProcess]bool
+	final   bool // the node stops, and has stored its last word
 }
 
 type workerProcess struct {
@@ -177,6 +181,46 @@ func (d *Dispatcher) Expect(workers []local.Sighting) {
 		gone = append(gone, goneWorker{seen, workerwire.ClaimGrace})
 	}
 	d.whereabouts.learn(gone)
+	d.whereabouts.storing.Lock()
+	defer d.whereabouts.storing.Unlock()
+	d.whereabouts.stored = processesOf(workers)
+}
+
+// StoreSightings stores the workers if others are known than before, so that a killed node finds them. Where they
+// were does not matter then: each one that is back says so. Call it now and then, because workers are forgotten by time.
+func (d *Dispatcher) StoreSightings() {
+	if d.cfg.StoreSightings != nil {
+		d.storeSightings(false, func(local.Sighting) bool { return false })
+	}
+}
+
+// StoreLastSightings is for a node that stops. It stores the workers except some, and no others afterwards.
+func (d *Dispatcher) StoreLastSightings(except func(local.Sighting) bool) {
+	d.storeSightings(true, except)
+}
+
+func (d *Dispatcher) storeSightings(final bool, except func(local.Sighting) bool) {
+	ws := &d.whereabouts
+	ws.storing.Lock()
+	defer ws.storing.Unlock()
+	workers := slices.DeleteFunc(d.Sightings(), except)
+	processes := processesOf(workers)
+	unchanged := ws.final || maps.Equal(processes, ws.stored)
+	if ws.final = ws.final || final; unchanged {
+		return
+	}
+	ws.stored = processes // also after an error: the next change tries again
+	if err := d.cfg.StoreSightings(workers); err != nil {
+		d.cfg.Log.Warn("could not store which workers have activities; these may run again after a restart", "error", err)
+	}
+}
+
+func processesOf(workers []local.Sighting) map[workerProcess]bool {
+	all := make(map[workerProcess]bool, len(workers))
+	for _, s := range workers {
+		all[processOf(s)] = true
+	}
+	return all
 }
 
 // missingIn returns the task hubs of the workers that were last seen at other processes of nodes than these.

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -55,7 +56,7 @@ func (d *Dispatcher) workerRoom(t *target, work history.Work, options *history.T
 		return 0, 0
 	}
 	capacity = d.cfg.WorkerCapacity(t.name, work)
-	if now := time.Now(); t.takesNoWork() || now.Before(t.workers.fullUntil[work]) || t.isHeld(slots.User{Hub: work.Hub, Activity: work.Name}, now) ||
+	if now := time.Now(); t.avoided || t.takesNoWork() || now.Before(t.workers.fullUntil[work]) || t.isHeld(slots.User{Hub: work.Hub, Activity: work.Name}, now) ||
 		now.Before(t.limited[hubScope(work.Hub)]) {
 		return capacity, 0
 	}
@@ -109,7 +110,7 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 		case limited:
 			err = leader.ErrHubLimited
 		case room == 0 || held:
-			err = withReason(errWorkersFull, t.whyWorkersFull(work))
+			err = withReason(errWorkersFull, cmp.Or(t.whyAvoided(), t.whyWorkersFull(work)))
 		default:
 			return nil
 		}

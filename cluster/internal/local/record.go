@@ -46,7 +46,7 @@ type Record struct {
 	Checked string `json:",omitempty"`
 	// Bound are the names that each node has bound when it was last seen.
 	Bound map[peer.NodeID]BoundNames `json:",omitempty"`
-	// GoWorkers may have had attempts when the node stopped, and with it the cluster. The next start removes them.
+	// GoWorkers may have attempts. The next process waits for them, because no other node may be left that knows them.
 	GoWorkers []Sighting `json:",omitempty"`
 }
 

@@ -158,7 +158,6 @@ func TestOnlyNodeRestartsUnderItsGoWorkers(t *testing.T) {
 	})
 }
 
-// After the whole cluster is killed, no node knows of the worker. Its attempts are canceled, and run again.
 func TestAllNodesAreKilledUnderAGoWorker(t *testing.T) {
 	claimBubble(t, func(t *testing.T, c *burstCluster) {
 		g := c.join("w1", "c", 64)
@@ -168,7 +167,7 @@ func TestAllNodesAreKilledUnderAGoWorker(t *testing.T) {
 		}
 		c.three()
 		g.moveTo(c.nodes["c"])
-		c.wantBegun(map[string]int{"w1": 6, reprise.ErrOutcomeUnknown.Error(): 6}, 18, refs...)
+		c.wantOnce(map[string]int{"w1": 12}, refs...)
 	})
 }
 

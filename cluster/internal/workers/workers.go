@@ -55,6 +55,8 @@ type Config struct {
 	Room func()
 	// TakeResult gets the result of an attempt of another node, and reports whether it will reach its leader.
 	TakeResult func(leader.ActivityResult) bool
+	// StoreIfAlone replaces a file of the data directory, unless the cluster has other nodes. It blocks, and may be nil.
+	StoreIfAlone func(file string, content []byte) error
 	// Guard holds episodes and operations that end one worker after the other. It may be nil.
 	Guard *crashes.Guard
 	RPC   *rpc.Endpoint

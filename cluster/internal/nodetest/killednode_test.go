@@ -1,0 +1,115 @@
+//go:build long
+
+package nodetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/workerwire"
+)
+
+// Only an attempt that may have reached a node can have an unknown outcome.
+func TestWaitingStepsOutliveTheNodeOfTheirWorker(t *testing.T) {
+	for name, kill := range map[string]func(*burstCluster){
+		"its connections are reset": func(c *burstCluster) { c.network.Crash("c") },
+		"it loses its power":        func(c *burstCluster) { c.network.Isolate([]peer.NodeID{"c"}, []peer.NodeID{"a", "b"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			claimBubble(t, func(t *testing.T, c *burstCluster) {
+				g := c.join("w1", "c", 8)
+				waiting := c.send("a", burst{Activity: "heeds", Count: 20, Takes: 10 * time.Second, Once: true})
+				c.untilRunning(7) // an eighth is for other activities
+				pass(time.Second)
+				kill(c)
+				g.moveTo(nil)
+				late := c.send("b", burst{Activity: "heeds", Count: 5, Once: true})
+				pass(4 * time.Second) // the membership takes that long
+				c.crash("c")
+				pass(4 * time.Second)
+				g.moveTo(c.nodes["b"])
+				c.wantOnce(map[string]int{"w1": 25}, waiting, late)
+			})
+		})
+	}
+}
+
+// aloneBubble runs a test with one node that leaves the activities of "bursts" to workers.
+func aloneBubble(t *testing.T, f func(*testing.T, *burstCluster)) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) { reprise.Bind(r, bursts, runBursts) }
+		w.start("a", 1)
+		w.ready()
+		f(t, &burstCluster{testCluster: w, running: make(map[string]int), most: make(map[string]int)})
+	})
+}
+
+func TestOnlyNodeIsKilledUnderItsGoWorker(t *testing.T) {
+	for _, kills := range []int{1, 2} {
+		aloneBubble(t, func(t *testing.T, c *burstCluster) {
+			g := c.join("w1", "a", 64)
+			plain := c.send("a", burst{Activity: "heeds", Count: 3, Takes: time.Minute})
+			once := c.send("a", burst{Activity: "heeds", Count: 3, Takes: time.Minute, Once: true})
+			c.untilRunning(6)
+			for range kills {
+				c.crash("a")
+				c.start("a", 1)
+				pass(5 * time.Second)
+			}
+			c.join("idle", "a", 64) // it would get what is repeated
+			pass(5 * time.Second)
+			g.moveTo(c.nodes["a"])
+			c.wantOnce(map[string]int{"w1": 6}, plain, once)
+		})
+	}
+}
+
+func TestKilledNodeDoesNotWaitForAWorkerThatHadLeft(t *testing.T) {
+	aloneBubble(t, func(t *testing.T, c *burstCluster) {
+		c.join("w1", "a", 64).stop()
+		ref := c.send("a", burst{Activity: "heeds", Count: 1})
+		pass(10 * time.Second)
+		c.crash("a")
+		c.start("a", 1)
+		restarted := time.Now() // simulated
+		c.join("w2", "a", 64)
+		if c.wantOnce(map[string]int{"w2": 1}, ref); time.Since(restarted) > workerwire.ClaimGrace/2 {
+			t.Errorf("the step has waited for %v", time.Since(restarted))
+		}
+	})
+}
+
+func TestOnlyNodeIsKilledUnderAWorkerOfAnSDK(t *testing.T) {
+	for name, end := range map[string]func(*heldAttempt){
+		"it answers": (*heldAttempt).endsByHolder,
+		"it has died, too": func(h *heldAttempt) {
+			pass(30 * time.Second)
+			h.endsByOther()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				charge := reprise.NewActivity[int, int]("charge-card")
+				w.bind = func(r *reprise.Registry, _ string) {
+					reprise.Bind(r, reprise.NewOrchestrator[int, int]("pays"), func(o *reprise.Orchestration, in int) (int, error) { return charge.Call(o, in) })
+				}
+				w.start("n1", 1)
+				w.ready()
+				h := &heldAttempt{testCluster: w, holder: w.puppet("n1", workers.Hello{Caller: workers.Caller{Hub: history.DefaultTaskHub}})}
+				h.ref = w.submit(startOf("pays", "order", 0))
+				h.item = h.holder.next()
+				pass(2 * time.Second)
+				w.crash("n1")
+				h.holder.node = w.start("n1", 1)
+				w.ready()
+				h.other = w.puppet("n1", workers.Hello{})
+				h.other.getsNothing()
+				end(h)
+			})
+		})
+	}
+}
