@@ -101,6 +101,8 @@ type Note struct {
 	Run  uint64
 	// ReadOnly is set on the result of an operation by a Go worker if it has neither changed the state nor sent anything.
 	ReadOnly bool
+	// Ancestors is set on the message with the start of a grandchild: some orchestrations above its parent.
+	Ancestors []InstanceID
 
 	// The other fields are for [ExecutionRewound].
 
@@ -273,7 +275,7 @@ func (n Note) Extra() []byte {
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
-		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly))
+		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -325,6 +327,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Once)
 	pack.Number(c, &n.Run)
 	c.Bool(&n.ReadOnly)
+	pack.Texts(c, &n.Ancestors)
 }
 
 // bodyField stores a body that may be nil.

@@ -38,11 +38,13 @@ const (
 	WaitsForDecision WaitKind = 18
 	// WaitsForResend is a [WaitsForEvent] whose last event did not fit, and was skipped. Only lists have this kind.
 	WaitsForResend WaitKind = 19
+	// WaitsForUnread selects the ended runs that stay for the events that they have not read. Only filters have this kind.
+	WaitsForUnread WaitKind = 20
 )
 
 var waitKinds = []string{
 	"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn",
-	"unlock", "message", "leader", "cancel", "queue", "check", "decision", "resend",
+	"unlock", "message", "leader", "cancel", "queue", "check", "decision", "resend", "unread",
 }
 
 // String returns the name of the kind, as filters have it.
@@ -52,6 +54,9 @@ func (k WaitKind) String() string {
 	}
 	return fmt.Sprintf("kind-%d", byte(k))
 }
+
+// WaitsForDismissal reports whether the kind is nothing for which code waits, but something that a person must dismiss.
+func (k WaitKind) WaitsForDismissal() bool { return k == WaitsForCheck || k == WaitsForUnread }
 
 // Wait is a thing for which an instance waits, as precisely as lists distinguish it.
 type Wait struct {
@@ -76,7 +81,7 @@ func ParseWait(text string) (Wait, error) {
 	i := slices.Index(waitKinds, kind)
 	if i <= 0 || WaitKind(i) >= WaitsForTurn && WaitKind(i) < WaitsForQueue {
 		return Wait{}, fmt.Errorf("%q is nothing that an instance can wait for; use one of %s", text,
-			"event:NAME, resend:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, decision")
+			"event:NAME, resend:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, unread, decision")
 	}
 	w := Wait{WaitKind(i), target}
 	switch needs := w.Kind <= WaitsForActivity || w.Kind == WaitsForEntity || w.Kind == WaitsForLock || w.Kind == WaitsForQueue || w.Kind == WaitsForResend; {

@@ -189,6 +189,15 @@ type Record struct {
 	// unseenUpdates are the updates in the history that the code has not taken. After the end, they are those that the
 	// server has refused. They need [Record.TracksMessages].
 	unseenUpdates history.Unseen
+	// keepsUnread is set while an ended run stays for the events that it has not read; see unread.go.
+	keepsUnread bool
+	// Ancestors are some orchestrations above the parent, and FirstCreated is when the oldest run began that this one has
+	// replaced; see ancestors.go.
+	Ancestors    []history.InstanceID
+	FirstCreated time.Time
+	// restartedFrom and unreadSums tell which message IDs count no more; see undelivered.go.
+	restartedFrom time.Time
+	unreadSums    []byte
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no rewind, or only one without a guard
@@ -213,7 +222,8 @@ func (r *Record) Encode() []byte {
 			len(r.Backlog) > 0, len(r.inherited) > 0, r.moreInherited > 0, r.EditionUnknown,
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
 			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0,
-			r.Chosen, len(r.Input) > 0, r.ParentRun != 0))
+			r.Chosen, len(r.Input) > 0, r.ParentRun != 0,
+			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), !r.restartedFrom.IsZero(), len(r.unreadSums) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -343,6 +353,11 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.Chosen)
 	pack.Binary(c, &r.Input)
 	pack.Number(c, &r.ParentRun)
+	c.Bool(&r.keepsUnread)
+	pack.Texts(c, &r.Ancestors)
+	c.Time(&r.FirstCreated)
+	c.Time(&r.restartedFrom)
+	pack.Binary(c, &r.unreadSums)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -435,6 +450,7 @@ func (r *Record) String() string {
 		l.add("above=%q", r.Above.By)
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
+	l.flag("keeps-unread", r.keepsUnread)
 	l.number("edition", int64(r.Edition))
 	l.flag("follows-edition", r.FollowsEdition)
 	if all := r.allReleases(); len(all) > 0 {
