@@ -2,15 +2,21 @@ package azure
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
+
+	"github.com/reprise-run/reprise/internal/storeretry"
 )
 
 const (
@@ -64,12 +70,29 @@ func newClient(name string, o *container.ClientOptions) (c *container.Client, ch
 		c, err = container.NewClientWithNoCredential(address+"?"+sas, o)
 		return c, "that " + sasVariable + " has not expired, and may read, write, delete and list", err
 	}
-	identity, err := azidentity.NewDefaultAzureCredential(nil)
+	identity, err := azidentity.NewDefaultAzureCredential(&azidentity.DefaultAzureCredentialOptions{ClientOptions: o.ClientOptions})
 	if err != nil {
 		return nil, "", err
 	}
-	c, err = container.NewClient(address, identity, o)
+	c, err = container.NewClient(address, &renewing{identity: identity}, o)
 	return c, `that the identity has the role "Storage Blob Data Contributor"`, err
+}
+
+// renewing marks the errors of an identity as transient, once it has had a token.
+type renewing struct {
+	identity azcore.TokenCredential
+	worked   atomic.Bool
+}
+
+// GetToken implements [azcore.TokenCredential].
+func (r *renewing) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+	token, err := r.identity.GetToken(ctx, o)
+	if err == nil {
+		r.worked.Store(true)
+	} else if r.worked.Load() {
+		err = storeretry.Busy(fmt.Errorf("renew the token: %w", err))
+	}
+	return token, err
 }
 
 func isURL(text string) bool {

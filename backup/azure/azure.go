@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"crypto/tls"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"iter"
+	"net"
 	"net/http"
 	"net/url"
 	"path"
@@ -18,6 +21,7 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
@@ -28,12 +32,8 @@ import (
 	"github.com/reprise-run/reprise/internal/storeretry"
 )
 
-const (
-	// Scheme begins all addresses that [Open] takes.
-	Scheme = "azblob://"
-	// tryTimeout bounds one request with its body. The SDK would wait for ever on a silent connection.
-	tryTimeout = 10 * time.Minute
-)
+// Scheme begins all addresses that [Open] takes.
+const Scheme = "azblob://"
 
 // ErrAddress: the address, or one of the variables for the account, is wrong.
 var ErrAddress = errors.New("wrong address of Azure storage")
@@ -53,9 +53,15 @@ var _ backup.Store = (*Store)(nil)
 
 // Open returns the store at an address like azblob://CONTAINER/FOLDER. The folder can be left out, and is cleaned
 // like a path. Open does not connect; the container must exist when the store is used. Error: [ErrAddress].
-func Open(address string) (*Store, error) { return open(address, nil) }
+func Open(address string) (*Store, error) {
+	return open(address, &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, MaxIdleConnsPerHost: 16,
+		// Azure's services for identities may renegotiate, so the SDK's own transport allows that, too.
+		TLSClientConfig: &tls.Config{Renegotiation: tls.RenegotiateFreelyAsClient},
+	})
+}
 
-func open(address string, transport policy.Transporter) (*Store, error) {
+func open(address string, network *http.Transport) (*Store, error) {
 	if strings.Contains(address, "?") {
 		return nil, fmt.Errorf("%w: it cannot have a query; put a signature into %s", ErrAddress, sasVariable)
 	}
@@ -65,8 +71,9 @@ func open(address string, transport policy.Transporter) (*Store, error) {
 	if !ok || len(name) < 3 || len(name) > 63 || !containerName.MatchString(name) || strings.Contains(folder, `\`) {
 		return nil, fmt.Errorf("%w: %q: want azblob://CONTAINER or azblob://CONTAINER/FOLDER, and the account in %s", ErrAddress, address, accountVariable)
 	}
+	storeretry.EndSilence(network)
 	client, check, err := newClient(name, &container.ClientOptions{ClientOptions: azcore.ClientOptions{
-		Transport: transport, Retry: policy.RetryOptions{TryTimeout: tryTimeout},
+		Transport: &http.Client{Transport: network}, Telemetry: policy.TelemetryOptions{Disabled: true},
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
@@ -182,7 +189,7 @@ func (s *Store) explain(err error) error {
 	advice := ""
 	switch code := bloberror.Code(answer.ErrorCode); {
 	case code == bloberror.BlobImmutableDueToPolicy, code == "BlobImmutableDueToLegalHold":
-		return fmt.Errorf("%w: %s answers %q", backup.ErrImmutable, s.url, code)
+		return fmt.Errorf("%w: %s answers %q%s", backup.ErrImmutable, s.url, code, messageOf(answer))
 	case code == bloberror.ContainerNotFound:
 		advice = "; create the container first"
 	case code == bloberror.BlobArchived:
@@ -190,6 +197,18 @@ func (s *Store) explain(err error) error {
 	case answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
 		advice = "; check the firewall of the account, and " + s.check
 	}
-	err = fmt.Errorf("%s answers %d %q%s", s.url, answer.StatusCode, answer.ErrorCode, advice)
+	err = fmt.Errorf("%s answers %d %q%s%s", s.url, answer.StatusCode, answer.ErrorCode, messageOf(answer), advice)
 	return storeretry.Answer(err, answer.StatusCode, answer.ErrorCode != "")
+}
+
+// messageOf returns a colon and the first line of the message in an answer, if it has one. Its other parts may repeat
+// the signature.
+func messageOf(answer *azcore.ResponseError) string {
+	var document struct{ Message string }
+	body, err := runtime.Payload(answer.RawResponse)
+	if err != nil || xml.Unmarshal(body, &document) != nil || document.Message == "" {
+		return "" // the status and the code remain
+	}
+	line, _, _ := strings.Cut(document.Message, "\n")
+	return fmt.Sprintf(": %.300s", strings.TrimSuffix(strings.TrimSpace(line), "."))
 }

@@ -17,6 +17,9 @@ import (
 	"testing"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+
+	"github.com/reprise-run/reprise/internal/storeretry"
+	"github.com/reprise-run/reprise/internal/testing/silence"
 )
 
 // environment names an account with a signature, and then sets more variables.
@@ -36,7 +39,7 @@ func served(t *testing.T, handler http.HandlerFunc, variables ...string) *Store 
 	server := httptest.NewTLSServer(handler)
 	t.Cleanup(server.Close)
 	environment(t, append(variables, endpointVariable+"="+server.URL)...)
-	s, err := open("azblob://box/x", server.Client())
+	s, err := open("azblob://box/x", server.Client().Transport.(*http.Transport))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,6 +141,7 @@ func TestFailures(t *testing.T) {
 		{404, "ContainerNotFound", "create the container"},
 		{403, "AuthenticationFailed", sasVariable},
 		{409, "BlobArchived", "archive tier"},
+		{400, "InvalidHeaderValue", `"InvalidHeaderValue": The value is wrong`},
 	} {
 		s := served(t, func(w http.ResponseWriter, _ *http.Request) {
 			if c.status == 0 {
@@ -145,6 +149,9 @@ func TestFailures(t *testing.T) {
 			}
 			w.Header().Set("x-ms-error-code", c.code)
 			w.WriteHeader(c.status)
+			if c.code != "" {
+				fmt.Fprint(w, "\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Message>The value is wrong.\nRequestId:1</Message><QueryParameterValue>SECRET</QueryParameterValue></Error>")
+			}
 		})
 		_, err := s.Get(ctx, "a", 0, 1)
 		for _, err := range []error{err, s.Put(ctx, "a", nil), s.Delete(ctx, "a")} {
@@ -172,6 +179,33 @@ func TestEntraID(t *testing.T) {
 	if err := s.Put(t.Context(), "a", []byte("a")); err != nil {
 		t.Error(err)
 	}
+}
+
+// The stand-in for az hands out a token that has expired, fails once, and then works.
+func TestFailedRenewal(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("a shell script stands in for az")
+	}
+	dir := t.TempDir()
+	script := `#!/bin/sh
+if [ ! -e "$0.1" ]; then : >"$0.1"; echo '{"accessToken": "old", "expires_on": 1000000000}'
+elif [ ! -e "$0.2" ]; then : >"$0.2"; exit 1
+else echo '{"accessToken": "new", "expires_on": 4000000000}'; fi
+`
+	if err := os.WriteFile(filepath.Join(dir, "az"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s := served(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) }, sasVariable+"=", "PATH="+dir)
+	retries := 0
+	ctx := storeretry.WithListener(policy.WithRetryOptions(t.Context(), policy.RetryOptions{MaxRetries: -1}), func(error) { retries++ })
+	if err := errors.Join(s.Put(ctx, "a", nil), s.Put(ctx, "a", nil)); err != nil || retries != 1 {
+		t.Errorf("after %d retries: %v", retries, err)
+	}
+}
+
+func TestSilentConnection(t *testing.T) {
+	environment(t, endpointVariable+"=http://127.0.0.1")
+	silence.Run(t, func(network *http.Transport) (silence.Store, error) { return open("azblob://box", network) })
 }
 
 // A service that embeds a node, or makes backups to a directory, pays for no SDK of a store.

@@ -1,7 +1,7 @@
 // Package azure keeps backups and archives in Azure Blob Storage.
 //
 //	store, err := azure.Open("azblob://my-container/reprise")
-//	report, err := backup.Create(ctx, c, store, backup.Options{})
+//	report, err := backup.Create(ctx, c, store, backup.Options{EncryptTo: keys})
 //
 // It reads its settings from the environment:
 //

@@ -1,7 +1,7 @@
 // Package s3 keeps backups in storage that speaks the protocol of Amazon S3.
 //
 //	store, err := s3.Open("s3://my-bucket/reprise")
-//	report, err := backup.Create(ctx, c, store, backup.Options{})
+//	report, err := backup.Create(ctx, c, store, backup.Options{EncryptTo: keys})
 //
 // It reads its settings from the environment variables that other programs use, too:
 //

@@ -6,18 +6,24 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/reprise-run/reprise/internal/storeretry"
 )
 
 // keyChain takes the key from the first source that has one. Without any, requests are not signed,
 // which some storage accepts. Unlike the chain of the library, it remembers why sources have failed.
+// A key that expires is renewed only by its own source: another key, or none, may not do the same.
 //
 // The library calls the methods of [credentials.Provider] one at a time.
 type keyChain struct {
 	sources []keySource
 	client  *http.Client         // for the sources, which are not behind the endpoint
 	current credentials.Provider // nil without a key
+	key     credentials.Value    // from current
+	rest    time.Time            // after a failed renewal, the old key serves until then
 	last    atomic.Pointer[keySearch]
 }
 
@@ -28,7 +34,8 @@ type keySource struct {
 
 // keySearch is the result of a search for a key.
 type keySearch struct {
-	source string // that had the key; empty if none had one
+	source    string // that had the key; empty if none had one
+	renewable bool   // the key expires, and the source has a new one
 	// failures are no errors, so that a missing token file cannot look like a missing object.
 	failures []string
 }
@@ -62,6 +69,9 @@ func newKeyChain(transport http.RoundTripper) *keyChain {
 func (c *keyChain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	own := *cc
 	own.Client = c.client
+	if c.last.Load().renewable {
+		return c.renew(&own)
+	}
 	var search keySearch
 	defer c.last.Store(&search)
 	c.current = nil
@@ -74,7 +84,7 @@ func (c *keyChain) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 		case err != nil:
 			search.failures = append(search.failures, source.name+" failed: "+withoutLine(err))
 		case key.AccessKeyID != "" && key.SecretAccessKey != "":
-			c.current, search.source = source.Provider, source.name
+			c.current, c.key, search.source, search.renewable = source.Provider, key, source.name, !key.Expiration.IsZero()
 			return key, nil
 		case key.AccessKeyID != "" || key.SecretAccessKey != "": // the key of the next source is not the one that was meant
 			search.failures = append(search.failures, "only one half of the key is in "+source.name)
@@ -84,13 +94,32 @@ func (c *keyChain) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 	return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
 }
 
+// renew asks for the next key, some time before the present one expires. If that fails, the present one serves on.
+func (c *keyChain) renew(cc *credentials.CredContext) (credentials.Value, error) {
+	key, err := c.current.RetrieveWithCredContext(cc)
+	switch left := time.Until(c.key.Expiration); {
+	case err == nil:
+		c.key = key
+	case left > 0:
+		c.rest = time.Now().Add(min(left, renewalRest))
+	default:
+		return credentials.Value{}, storeretry.Busy(fmt.Errorf("the key has expired, and %s failed to renew it: %s", c.last.Load().source, withoutLine(err)))
+	}
+	return c.key, nil
+}
+
+// renewalRest keeps each request from waiting for a source that is down.
+const renewalRest = 10 * time.Second
+
 // Retrieve implements [credentials.Provider].
 func (c *keyChain) Retrieve() (credentials.Value, error) {
 	return c.RetrieveWithCredContext(&credentials.CredContext{})
 }
 
 // IsExpired implements [credentials.Provider].
-func (c *keyChain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
+func (c *keyChain) IsExpired() bool {
+	return c.current == nil || c.current.IsExpired() && !time.Now().Before(c.rest)
+}
 
 // withoutLine returns the text of an error without the broken line of a profile, which may have a secret.
 func withoutLine(err error) string {

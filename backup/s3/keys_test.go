@@ -3,13 +3,19 @@
 package s3_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/backup/s3"
+	"github.com/reprise-run/reprise/internal/storeretry"
 )
 
 // roles plays STS, the agent of a container and the metadata service of a machine. Below /denied it refuses.
@@ -106,5 +112,51 @@ func TestStorageWithoutKeys(t *testing.T) {
 	put(t, s, "x")
 	if got, err := s.Get(t.Context(), "x", 0, 1); err != nil || string(got) != "x" {
 		t.Errorf("read %q, %v", got, err)
+	}
+}
+
+// The agent of a container hands out a key, fails once, and then hands out the next one. The storage takes only valid keys.
+func TestFailedRenewal(t *testing.T) {
+	for name, c := range map[string]struct {
+		lasts   time.Duration // the first key, as the agent says
+		revoked bool          // the storage takes that key only once
+	}{
+		"the key has expired":               {-time.Second, true},
+		"the key expires soon":              {time.Hour, false},
+		"the clock of the storage is ahead": {time.Hour, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var asked, used atomic.Int32
+			url := serve(t, before(func(w http.ResponseWriter, r *http.Request) bool {
+				switch signature := r.Header.Get("Authorization"); {
+				case r.URL.Path == "/agent":
+					n, lasts := asked.Add(1), 24*time.Hour
+					if n == 1 {
+						lasts = c.lasts
+					} else if n == 2 {
+						w.WriteHeader(http.StatusInternalServerError)
+						return true
+					}
+					fmt.Fprintf(w, `{"AccessKeyId":"key%d","SecretAccessKey":"secret","Expiration":%q}`, n, time.Now().Add(lasts).Format(time.RFC3339))
+				case signature == "":
+					refuse(w, http.StatusForbidden, "AccessDenied")
+				case strings.Contains(signature, "=key1/") && used.Add(1) > 1 && c.revoked:
+					refuse(w, http.StatusBadRequest, "ExpiredToken")
+				default:
+					return false
+				}
+				return true
+			}))
+			t.Setenv("AWS_ACCESS_KEY_ID", "")
+			t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+			t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", url+"/agent")
+			s, retries := open(t, "s3://b-1"), 0
+			put(t, s, "x")
+			s3.RenewKey(s)
+			got, err := s.Get(storeretry.WithListener(t.Context(), func(error) { retries++ }), "x", 0, 1)
+			if err != nil || string(got) != "x" || asked.Load() < 2 || !c.revoked && retries > 0 {
+				t.Errorf("read %q after %d retries and %d requests for a key: %v", got, retries, asked.Load(), err)
+			}
+		})
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/reprise-run/reprise/backup"
+	"github.com/reprise-run/reprise/backup/s3"
 	"github.com/reprise-run/reprise/internal/storeretry"
+	"github.com/reprise-run/reprise/internal/testing/silence"
 )
 
 // Each refusal lasts until the library has given up, and the store says that it retries.
@@ -31,6 +33,9 @@ func TestRefusals(t *testing.T) {
 		{403, "RetentionPolicyNotMet", false, true},
 		{403, "ObjectUnderActiveHold", false, true},
 		{409, "ObjectLockedByBucketPolicy", false, true},
+		{403, "RetentionRuleViolation", false, true},
+		{409, "FileImmutable", false, true},
+		{400, "ExpiredToken", false, false}, // nothing renews the key in a variable
 	} {
 		var over atomic.Bool
 		serve(t, before(func(w http.ResponseWriter, _ *http.Request) bool {
@@ -58,4 +63,11 @@ func TestRefusals(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSilentConnection(t *testing.T) {
+	serve(t, asItIs) // only for the variables
+	silence.Run(t, func(network *http.Transport) (silence.Store, error) {
+		return s3.OpenWith("s3://b-1", func(bool) (*http.Transport, error) { return network, nil })
+	})
 }

@@ -33,6 +33,7 @@ type Store struct {
 	client   *minio.Core
 	endpoint endpoint
 	keys     *keyChain
+	signing  *credentials.Credentials // caches the key of keys
 	bucket   string
 	folders  *[]string              // that the address can mean; see parseAddress. A pointer keeps Store comparable.
 	chosen   atomic.Pointer[string] // one of them; nil until the first use
@@ -65,6 +66,7 @@ func open(address string, newTransport func(secure bool) (*http.Transport, error
 	if err != nil {
 		return nil, err
 	}
+	storeretry.EndSilence(network)
 	keys := newKeyChain(network)
 	cached := credentials.New(keys)
 	client, err := minio.NewCore(e.host, &minio.Options{
@@ -77,7 +79,7 @@ func open(address string, newTransport func(secure bool) (*http.Transport, error
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
 	}
-	return &Store{client: client, endpoint: e, keys: keys, bucket: bucket, folders: &folders}, nil
+	return &Store{client: client, endpoint: e, keys: keys, signing: cached, bucket: bucket, folders: &folders}, nil
 }
 
 // folder returns what stands before all names: the first of the folders that has objects, or else the
@@ -243,11 +245,15 @@ func (s *Store) delete(ctx context.Context, name string) error {
 func (s *Store) explain(err error) error {
 	answer, key := minio.ToErrorResponse(err), s.keys.last.Load()
 	switch code := answer.Code; {
-	// Of Google and Cloudflare. Amazon's Object Lock refuses nothing: it keeps the object as an old version.
-	case code == "RetentionPolicyNotMet", code == "ObjectUnderActiveHold", code == "ObjectLockedByBucketPolicy":
+	// Of Google, Cloudflare, Oracle and Alibaba. Amazon's Object Lock refuses nothing: it keeps the object as an old version.
+	case code == "RetentionPolicyNotMet", code == "ObjectUnderActiveHold", code == "ObjectLockedByBucketPolicy",
+		code == "RetentionRuleViolation", code == "FileImmutable":
 		return fmt.Errorf("%w: %w", backup.ErrImmutable, err)
 	case code == "SlowDown", code == "RequestTimeout", code == "OperationAborted", answer.StatusCode == http.StatusTooManyRequests:
 		return storeretry.Busy(fmt.Errorf("%s answers %d %q: %w", s.endpoint, answer.StatusCode, code, err))
+	case code == "ExpiredToken" && key.renewable: // it expired on the way, or by the clock of the storage
+		s.signing.Expire()
+		return storeretry.Busy(fmt.Errorf("the key from %s has expired: %w", key.source, err))
 	case code == "PathStyleDomainForbidden", code == "SecondLevelDomainForbidden":
 		return fmt.Errorf("the storage wants the bucket in the host name; set AWS_S3_ADDRESSING_STYLE=virtual: %w", err)
 	case answer.StatusCode == http.StatusNotFound && s.endpoint.path != "":
