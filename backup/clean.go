@@ -23,6 +23,9 @@ func Delete(ctx context.Context, in Store, id string) (postponed string, err err
 	if err != nil {
 		return "", err
 	}
+	if e.id != id {
+		return "", fmt.Errorf("%w: %s is the ID of a cluster", ErrNoBackup, id)
+	}
 	if err := s.delete(ctx, manifestName(e.cluster, id)); err != nil {
 		return "", err
 	}

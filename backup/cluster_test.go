@@ -162,7 +162,7 @@ func (s *shop) EndBackup(ctx context.Context, cut client.Cut) (err error) {
 // backUp makes a backup, and compares it with the cut byte for byte.
 func (s *shop) backUp(to Store) Report {
 	s.t.Helper()
-	r, err := Create(s.t.Context(), s, to, Options{Keep: 1, parallel: 3})
+	r, err := Create(s.t.Context(), s, to, Options{Plain: true, Keep: 1, parallel: 3})
 	s.must(err)
 	a, err := storage{to}.open(s.t.Context(), entry{cluster: r.Cluster, id: r.ID})
 	s.must(err)

@@ -24,7 +24,7 @@ type Source interface {
 	EndBackup(ctx context.Context, cut client.Cut) error
 }
 
-// Options change how [Create] works. The zero value is usual.
+// Options change how [Create] works. Either EncryptTo or Plain is required.
 type Options struct {
 	// Keep is how many backups of the cluster stay. Older ones are deleted when the new one is
 	// complete. 0 means all, unless a rule below is set.
@@ -37,10 +37,11 @@ type Options struct {
 	// Progress is called after each page and before each retry, one call at a time.
 	Progress func(Progress)
 	// EncryptTo are public keys of age ("age1…"). The private key of any of them reads the backup; see
-	// [WithIdentities]. The first backup for a set of keys copies everything. Empty: no encryption.
+	// [WithIdentities]. The first backup for a set of keys copies everything.
 	EncryptTo []string
-	// EncryptedOnly marks the store, so that this backup and all later ones fail with [ErrPlain] without EncryptTo.
-	EncryptedOnly bool
+	// Plain makes a backup without encryption, whose readers see all inputs and results. A store that has had an
+	// encrypted backup refuses it with [ErrPlain].
+	Plain bool
 
 	parallel int // replaces the usual number of partitions at a time, for tests with a source of their own
 }
@@ -70,8 +71,6 @@ type Report struct {
 	Postponed string `json:"postponed,omitempty"`
 	// Unrecorded says why the cluster could not be told of this backup. Its metrics then show an older one.
 	Unrecorded string `json:"unrecorded,omitempty"`
-	// PlainBesideEncrypted is set if this backup is plain, and others in the store are encrypted.
-	PlainBesideEncrypted bool `json:"plainBesideEncrypted,omitempty"`
 }
 
 const (
@@ -87,6 +86,9 @@ const (
 //
 // If only the deletion of older backups fails, it returns the report and an error.
 func Create(ctx context.Context, from Source, to Store, o Options) (Report, error) {
+	if o.Plain == (len(o.EncryptTo) > 0) {
+		return Report{}, errors.New("want either public keys in Options.EncryptTo, or Options.Plain for a backup that is not encrypted")
+	}
 	return create(ctx, from, to, o, packBytes)
 }
 
@@ -103,9 +105,7 @@ func create(ctx context.Context, from Source, to Store, o Options, packBytes int
 	if err := s.claim(ctx); err != nil {
 		return Report{}, err
 	}
-	plain := len(recipients.Names) == 0
-	afterEncrypted, err := s.guard(ctx, plain, o.EncryptedOnly)
-	if err != nil {
+	if err := s.guard(ctx, len(recipients.Names) == 0); err != nil {
 		return Report{}, err
 	}
 	r := &run{from: from, storage: s, packBytes: packBytes, options: o, recipients: recipients, tracker: tracker{report: o.Progress}}
@@ -122,7 +122,6 @@ func create(ctx context.Context, from Source, to Store, o Options, packBytes int
 		c := &cleanup{storage: s, cluster: r.cluster, needed: needed, checked: r.checked, replaced: r.replaced, triesAll: o.Full}
 		report.Deleted, report.Postponed, err = c.run(ctx, r.id, o)
 	}
-	report.PlainBesideEncrypted = plain && (afterEncrypted || needed.encrypted)
 	if err != nil {
 		err = fmt.Errorf("backup %s is complete, but old data could not be deleted: %w", r.id, err)
 	}

@@ -160,7 +160,7 @@ func TestCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := newNodes(20_000), &memory{}
 		ctx, cancel := context.WithCancel(t.Context())
-		_, err := Create(ctx, n, s, Options{Progress: func(p Progress) {
+		_, err := Create(ctx, n, s, Options{Plain: true, Progress: func(p Progress) {
 			if p.Partitions == 1 {
 				cancel()
 			}
@@ -182,7 +182,7 @@ func TestOtherContent(t *testing.T) {
 	if err := s.Put(t.Context(), "holiday.jpg", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Create(t.Context(), newNodes(20_000), s, Options{}); !errors.Is(err, ErrNotEmpty) || !strings.Contains(err.Error(), "holiday.jpg") {
+	if _, err := Create(t.Context(), newNodes(20_000), s, Options{Plain: true}); !errors.Is(err, ErrNotEmpty) || !strings.Contains(err.Error(), "holiday.jpg") {
 		t.Errorf("a store with photos: %v", err)
 	}
 	if _, err := Verify(t.Context(), s, "", nil); !errors.Is(err, ErrNoBackup) {
@@ -219,8 +219,9 @@ func TestRestoreNeedsNoOtherBackup(t *testing.T) {
 			}
 			return nil
 		}
-		if thawed, err := (storage{store}).showsThaw(t.Context(), id); thawed || err != nil {
-			t.Errorf("backup %d: %v, %v", i, thawed, err)
+		to := cluster.RestoreConfig{StillFrozen: id == max(ids[0], ids[1])} // that reads the later ones
+		if _, _, err := Restore(t.Context(), store, id, to, nil); !errors.Is(err, cluster.ErrConfig) && !errors.Is(err, ErrNotFrozen) {
+			t.Errorf("backup %d: %v", i, err)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 //
 //	c, err := client.Dial([]string{"10.0.0.1:4001"})
 //	…
-//	report, err := backup.Create(ctx, c, backup.Dir("/backups/orders"), backup.Options{Keep: 7})
+//	report, err := backup.Create(ctx, c, backup.Dir("/backups/orders"), backup.Options{Keep: 7, EncryptTo: keys})
 //
 // A backup is one consistent cut over all partitions. For each partition it has layers: all rows at some cut,
 // and increments with the changes from cut to cut, which a restore merges. If the node does not know the
@@ -14,7 +14,7 @@
 // # What is in a store
 //
 //	REPRISE-BACKUPS.txt          says what this is
-//	ENCRYPTED-ONLY.txt           if it is there, plain backups are refused
+//	ENCRYPTED-ONLY.txt           the first encrypted backup writes it; plain ones are then refused
 //	backups/CLUSTER/ID.json      a backup: its partitions, and where their pages are
 //	data/CLUSTER/ID/N            a pack: some MiB of pages, and a list of them
 //	running/CLUSTER/ID/…         a backup that is being made

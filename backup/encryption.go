@@ -20,7 +20,7 @@ var (
 	ErrEncrypted = errors.New("backup is encrypted")
 	// ErrInvalidKey: a public or private key is not one of age.
 	ErrInvalidKey = errors.New("invalid key")
-	// ErrPlain: the backup has no public key, and [Options].EncryptedOnly is set or has marked the store.
+	// ErrPlain: the backup is plain, and the store is one for encrypted backups.
 	ErrPlain = errors.New("only encrypted backups are allowed")
 )
 
@@ -29,32 +29,29 @@ const (
 	encryptedOnlyText = "While this file is here, \"reprise backup\" refuses to make a backup without --encrypt-to.\n"
 )
 
-// guard marks a store as one for encrypted backups, or refuses a plain backup in such a store. It reports
-// whether a plain backup follows an encrypted one, of any cluster.
-func (s storage) guard(ctx context.Context, plain, mark bool) (afterEncrypted bool, err error) {
-	if plain && mark {
-		return false, fmt.Errorf("%w, and no public key was given", ErrPlain)
-	}
-	_, err = s.get(ctx, encryptedOnlyName, 0, whole)
-	switch {
+// guard marks the store of an encrypted backup, and refuses a plain backup in such a store.
+func (s storage) guard(ctx context.Context, plain bool) error {
+	refusal := fmt.Errorf("%w in this location; give a public key with --encrypt-to, or choose another location", ErrPlain)
+	switch _, err := s.get(ctx, encryptedOnlyName, 0, whole); {
 	case err == nil && plain:
-		return false, fmt.Errorf("%w in this location; give a public key with --encrypt-to, or delete %s there", ErrPlain, encryptedOnlyName)
+		return refusal
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, err
-	case mark:
-		return false, s.put(ctx, encryptedOnlyName, []byte(encryptedOnlyText))
+		return err
 	case !plain:
-		return false, nil
+		return s.put(ctx, encryptedOnlyName, []byte(encryptedOnlyText))
 	}
+	// Releases up to 0.6 write no mark, and a lifecycle rule may delete it.
 	all, err := s.entries(ctx, "")
-	if err != nil || len(all) == 0 {
-		return false, err
+	for _, e := range newestOfEach(all) {
+		switch m, err := s.load(ctx, e); {
+		case unusable(err) || errors.Is(err, ErrNoBackup): // it shows nothing
+		case err != nil:
+			return err
+		case len(m.Recipients) > 0:
+			return refusal
+		}
 	}
-	newest, err := s.load(ctx, all[0])
-	if unusable(err) || errors.Is(err, ErrNoBackup) {
-		return false, nil
-	}
-	return err == nil && len(newest.Recipients) > 0, err
+	return err
 }
 
 // WithIdentities returns a store from which [Verify] and [Restore] can read encrypted backups, as well as

@@ -124,6 +124,7 @@ func TestChangeOfRecipients(t *testing.T) {
 		for _, key := range sets[set] {
 			o.EncryptTo = append(o.EncryptTo, key.public)
 		}
+		o.Plain = set == "plain"
 		return o
 	}
 	for before := range sets {
@@ -144,6 +145,12 @@ func TestChangeOfRecipients(t *testing.T) {
 						}
 						o := options(after)
 						o.Keep = 1
+						if after == "plain" && before != "plain" {
+							if _, err := Create(t.Context(), n, store, o); !errors.Is(err, ErrPlain) {
+								t.Errorf("a plain backup follows: %v", err)
+							}
+							return
+						}
 						r := mustCreate(t, n, store, o)
 						if shares := r.CopiedBytes < r.Bytes; shares != (before == after) || r.Encrypted != (after != "plain") {
 							t.Errorf("report: %+v", r)
@@ -163,14 +170,14 @@ func TestChangeOfRecipients(t *testing.T) {
 	}
 }
 
-func TestPlainAndEncryptedInTurns(t *testing.T) {
+func TestPlainAndThenEncrypted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, n, store := newKeyPair(t), newKeyPair(t), newNodes(30), &memory{}
 		want := map[string]map[string]string{}
-		for i, keys := range [][]string{nil, {a.public, b.public}, nil, {b.public, a.public, b.public}} {
+		for i, keys := range [][]string{nil, nil, {a.public, b.public}, {b.public, a.public, b.public}} {
 			r := mustCreate(t, n, store, Options{EncryptTo: keys})
 			want[r.ID] = maps.Clone(n.live)
-			if (r.CopiedBytes == 0) != (i >= 2) {
+			if (r.CopiedBytes == 0) != (i%2 == 1) {
 				t.Errorf("backup %d copied %d bytes", i, r.CopiedBytes)
 			}
 			// Release 0.3 knows version 1. It refuses others, and then deletes no packs.
@@ -185,8 +192,8 @@ func TestPlainAndEncryptedInTurns(t *testing.T) {
 				t.Fatal(postponed, err)
 			}
 		}
-		if len(store.objects) != 1 {
-			t.Errorf("%d objects are left, want only the title", len(store.objects))
+		if len(store.objects) != 2 {
+			t.Errorf("%d objects are left, want only the title and the mark", len(store.objects))
 		}
 	})
 }

@@ -85,7 +85,7 @@ func TestDeadBackupInImmutableStore(t *testing.T) {
 			}
 			return nil
 		}
-		if _, err := Create(t.Context(), slow, s, Options{}); err == nil || !strings.Contains(err.Error(), "start it again") {
+		if _, err := Create(t.Context(), slow, s, Options{Plain: true}); err == nil || !strings.Contains(err.Error(), "start it again") {
 			t.Errorf("the dead one ended with: %v", err)
 		}
 		if all, err := List(t.Context(), s); len(all) != 1 {
@@ -127,7 +127,7 @@ func TestDeadBackupWithdrawsItsManifest(t *testing.T) {
 			}
 			return nil
 		}}
-		if _, err := Create(t.Context(), n, through{stalls, s}, Options{}); err == nil || !strings.Contains(err.Error(), "start it again") {
+		if _, err := Create(t.Context(), n, through{stalls, s}, Options{Plain: true}); err == nil || !strings.Contains(err.Error(), "start it again") {
 			t.Errorf("the dead one ended with: %v", err)
 		}
 		if all, err := List(t.Context(), s); len(all) != 1 {

@@ -314,28 +314,6 @@ func TestKeepByAge(t *testing.T) {
 	})
 }
 
-func TestPlainBesideEncrypted(t *testing.T) {
-	keys := []string{newKeyPair(t).public}
-	synctest.Test(t, func(t *testing.T) {
-		n, s := newNodes(30), &memory{}
-		for i, step := range []struct {
-			Options
-			warns bool
-		}{{}, {Options{EncryptTo: keys}, false}, {warns: true}, {warns: true}, {Options{EncryptTo: keys}, false}, {Options{Keep: 1}, true}, {}, {Options{EncryptTo: keys, EncryptedOnly: true}, false}} {
-			if r := mustCreate(t, n, s, step.Options); r.PlainBesideEncrypted != step.warns {
-				t.Errorf("backup %d: %+v", i, r)
-			}
-		}
-		mustCreate(t, n, s, Options{EncryptTo: keys, Keep: 1})
-		if _, err := Create(t.Context(), n, s, Options{}); !errors.Is(err, ErrPlain) || reveals(t, s, "instance-") {
-			t.Errorf("in a marked store: %v", err)
-		}
-		if _, err := Create(t.Context(), n, &memory{}, Options{EncryptedOnly: true}); !errors.Is(err, ErrPlain) {
-			t.Errorf("without a key: %v", err)
-		}
-	})
-}
-
 // Options that are out of range write and delete nothing.
 func TestCheckOfOptions(t *testing.T) {
 	const day = 24 * time.Hour
@@ -349,7 +327,7 @@ func TestCheckOfOptions(t *testing.T) {
 		{KeepHourlyFor: time.Hour - 1}, {KeepDailyFor: day - 1},
 	} {
 		s := &memory{}
-		if _, err := Create(t.Context(), newNodes(3), s, o); o.Check() == nil || err == nil || len(s.objects) > 0 {
+		if _, err := create(t.Context(), newNodes(3), s, o, smallPack); o.Check() == nil || err == nil || len(s.objects) > 0 {
 			t.Errorf("%+v: %v, and %d objects", o, err, len(s.objects))
 		}
 	}

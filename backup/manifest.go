@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/client"
@@ -56,7 +57,7 @@ type manifest struct {
 	Packs      []manifestPack      `json:"packs"` // any order is valid; see incrementsInTurn
 	// Recipients are the public keys for which all packs are encrypted, sorted. A plain backup has none.
 	Recipients []string `json:"recipients,omitempty"`
-	// Checked is a time of the store. The manifests written until then were intact, and plain if this one is. So were
+	// Checked is a time of the store. The manifests written until then were intact. So were
 	// the lists of this backup's packs. It only saves reads: zero says nothing, and release 0.5 ignores it.
 	Checked time.Time `json:"checked,omitzero"`
 }
@@ -270,19 +271,40 @@ func List(ctx context.Context, in Store) ([]Backup, error) {
 	return list, nil
 }
 
-// find returns the backup with an ID, or the newest one. older are the backups before it.
+// newestOfEach returns the first of the entries of each cluster.
+func newestOfEach(all []entry) (newest []entry) {
+	for _, e := range all {
+		if !slices.ContainsFunc(newest, func(n entry) bool { return n.cluster == e.cluster }) {
+			newest = append(newest, e)
+		}
+	}
+	return newest
+}
+
+// find returns the backup with an ID, or the newest one of the cluster with that ID. An empty ID stands for the only
+// cluster. older are the backups before it.
 func (s storage) find(ctx context.Context, id string) (found entry, older []entry, err error) {
 	all, err := s.entries(ctx, "")
 	if err != nil {
 		return entry{}, nil, err
 	}
+	// The newest of all may be that of a rehearsal, with a new time and old data.
+	if newest := newestOfEach(all); id == "" && len(newest) > 1 {
+		const shown = 10
+		var choices []string
+		for _, e := range newest[:min(len(newest), shown)] {
+			choices = append(choices, fmt.Sprintf("\ncluster %s, newest backup %s", e.cluster, e.id))
+		}
+		return entry{}, nil, fmt.Errorf("%w; give the ID of a cluster or of a backup%s", ErrAmbiguous, strings.Join(choices, ""))
+	}
 	for i, e := range all {
-		if id == "" || e.id == id {
+		if id == "" || e.id == id || e.cluster == id {
 			return e, all[i+1:], nil
 		}
 	}
-	if id == "" {
-		return entry{}, nil, fmt.Errorf("%w: there is none", ErrNoBackup)
+	problem := cmp.Or(id, "there is none")
+	if _, err := s.get(ctx, titleName, 0, whole); len(all) == 0 && errors.Is(err, fs.ErrNotExist) {
+		problem += "; the location has no " + titleName + ", so check the path"
 	}
-	return entry{}, nil, fmt.Errorf("%w: %s", ErrNoBackup, id)
+	return entry{}, nil, fmt.Errorf("%w: %s", ErrNoBackup, problem)
 }

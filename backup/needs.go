@@ -13,7 +13,6 @@ import (
 // needs says which packs are needed by which backups. Only their names stay in memory.
 type needs struct {
 	packs, backups map[string]bool
-	encrypted      bool // one of the backups is
 }
 
 // needsWithout returns needs that know only that some backups are deleted.
@@ -26,7 +25,6 @@ func needsWithout(deleted ...string) *needs {
 }
 
 func (n *needs) add(id string, m *manifest) {
-	n.encrypted = n.encrypted || len(m.Recipients) > 0
 	n.backups[id] = true
 	for _, p := range m.Packs {
 		n.packs[p.Name] = true

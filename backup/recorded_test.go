@@ -38,14 +38,14 @@ func (s noManifests) Put(ctx context.Context, name string, data []byte) error {
 func TestOnlyCompleteBackupsAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, to := &recordingSource{nodes: newNodes(10)}, Dir(t.TempDir())
-		if _, err := Create(t.Context(), from, noManifests{to}, Options{}); !errors.Is(err, ErrStorage) {
+		if _, err := Create(t.Context(), from, noManifests{to}, Options{Plain: true}); !errors.Is(err, ErrStorage) {
 			t.Fatalf("without a manifest: %v", err)
 		}
-		if r, err := Create(t.Context(), from, to, Options{}); err != nil || r.Unrecorded != "" {
+		if r, err := Create(t.Context(), from, to, Options{Plain: true}); err != nil || r.Unrecorded != "" {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		from.err = errors.New("no leader")
-		if r, err := Create(t.Context(), from, to, Options{}); err != nil || r.Unrecorded != "no leader" {
+		if r, err := Create(t.Context(), from, to, Options{Plain: true}); err != nil || r.Unrecorded != "no leader" {
 			t.Errorf("if the cluster cannot record it: %+v, %v", r, err)
 		}
 		if want := []bool{false, true, true}; !slices.Equal(from.stored, want) {

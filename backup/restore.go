@@ -15,7 +15,7 @@ import (
 )
 
 // Verify reads a whole backup and checks it: the checksums, the order of the rows, and that nothing
-// is missing. An empty id means the newest backup. If the error is a *[DamagedError], it has also
+// is missing. id is as for [Restore]. If the error is a *[DamagedError], it has also
 // looked for an older backup that is intact. progress may be nil. An encrypted backup needs [WithIdentities].
 func Verify(ctx context.Context, in Store, id string, progress func(Progress)) (Backup, error) {
 	s := storage{in}
@@ -76,14 +76,19 @@ func (s storage) adviseOn(ctx context.Context, err error, cluster string, older 
 }
 
 // Restore makes the data directory of the first node of a new cluster from a backup; see
-// [cluster.Restore]. An empty id means the newest backup. It refuses a damaged backup, and then says
-// which older one is intact. progress may be nil. An encrypted backup needs [WithIdentities].
-// If a later backup shows that a frozen cluster has gone on, it restores as with to.Thawed.
+// [cluster.Restore]. id is that of a backup, or that of a cluster for its newest backup. It can be empty if the store has
+// only one cluster; otherwise the error is [ErrAmbiguous].
+//
+// It refuses a damaged backup, and then says which older one is intact. It refuses to.StillFrozen with [ErrNotFrozen] if
+// this backup or a later one shows the cluster at work. progress may be nil. An encrypted backup needs [WithIdentities].
 func Restore(ctx context.Context, from Store, id string, to cluster.RestoreConfig, progress func(Progress)) (Backup, cluster.Restored, error) {
 	ctx, progress = withRetries(ctx, progress, false)
-	if id != "" && !to.Thawed { // nothing follows the newest backup
-		var err error
-		if to.Thawed, err = (storage{from}).showsThaw(ctx, id); err != nil {
+	if to.StillFrozen {
+		e, _, err := storage{from}.find(ctx, id)
+		if err == nil {
+			id, err = e.id, storage{from}.checkFrozen(ctx, e)
+		}
+		if err != nil {
 			return Backup{}, cluster.Restored{}, err
 		}
 	}
@@ -92,24 +97,23 @@ func Restore(ctx context.Context, from Store, id string, to cluster.RestoreConfi
 	})
 }
 
-// showsThaw reports whether a backup is of a frozen cluster, and a later one shows that cluster at work. It reads no
+// checkFrozen checks that a backup and all later ones of its cluster are of a frozen cluster. It reads no
 // other descriptions, because one that is out of reach must not prevent a restore.
-func (s storage) showsThaw(ctx context.Context, id string) (bool, error) {
-	all, err := s.entries(ctx, "")
-	at := slices.IndexFunc(all, func(e entry) bool { return e.id == id })
-	for i := at; i >= 0; i-- {
-		if all[i].cluster != all[at].cluster {
+func (s storage) checkFrozen(ctx context.Context, since entry) error {
+	all, err := s.entries(ctx, since.cluster)
+	for _, e := range slices.Backward(all) {
+		if e.id < since.id {
 			continue
 		}
-		switch m, err := s.load(ctx, all[i]); {
+		switch m, err := s.load(ctx, e); {
 		case unusable(err) || errors.Is(err, ErrNoBackup): // it shows nothing
 		case err != nil:
-			return false, err
+			return err
 		case !m.summary().Frozen:
-			return i != at, nil
+			return fmt.Errorf("%w: backup %s shows it at work; restore without --still-frozen", ErrNotFrozen, e.id)
 		}
 	}
-	return false, err
+	return err
 }
 
 func restore(ctx context.Context, from Store, id string, progress func(Progress), build func(cluster.RestoreSource) (cluster.Restored, error)) (Backup, cluster.Restored, error) {

@@ -46,6 +46,10 @@ var (
 	ErrNotEmpty = errors.New("there is something else")
 	// ErrNoBackup: there is no such backup, or none at all.
 	ErrNoBackup = errors.New("no such backup")
+	// ErrAmbiguous: no ID was given, and the store has backups of several clusters. The text lists them.
+	ErrAmbiguous = errors.New("the location has backups of several clusters")
+	// ErrNotFrozen: a restore was told that the cluster is still frozen, but the backups show that it is not.
+	ErrNotFrozen = errors.New("the cluster has not stood still since the backup")
 	// ErrDamaged: a part of the backup is missing or has changed. The error is a *[DamagedError].
 	ErrDamaged = errors.New("backup is damaged")
 	// ErrNewerVersion: a newer version of Reprise made the backup.
@@ -108,7 +112,7 @@ delete single files: backups share them. "reprise backup delete" deletes a backu
 `
 )
 
-// claim makes sure that the store is one for backups. An empty one becomes one.
+// claim makes sure that the store is one for backups. An empty one becomes one, and one that has lost its title gets it back.
 func (s storage) claim(ctx context.Context) error {
 	// Look for other objects first: another process may be doing the same, and writes the title first.
 	other := ""
@@ -127,9 +131,24 @@ func (s storage) claim(ctx context.Context) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case other != "":
-		return fmt.Errorf("%w: it has no backups, but %s; choose an empty location", ErrNotEmpty, other)
+		if has, err := s.hasBackup(ctx); err != nil {
+			return err
+		} else if !has {
+			return fmt.Errorf("%w: the location has neither %s nor a backup, but %s; choose an empty location, or the folder of earlier backups", ErrNotEmpty, titleName, other)
+		}
 	}
 	return s.put(ctx, titleName, []byte(title))
+}
+
+// hasBackup reports whether a store has an intact description of a backup.
+func (s storage) hasBackup(ctx context.Context) (bool, error) {
+	all, err := s.entries(ctx, "")
+	for _, e := range all {
+		if _, err := s.load(ctx, e); !unusable(err) && !errors.Is(err, ErrNoBackup) {
+			return err == nil, err
+		}
+	}
+	return false, err
 }
 
 // The names of objects.

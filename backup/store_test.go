@@ -41,7 +41,7 @@ func TestCanceledList(t *testing.T) {
 				if lists++; lists == at {
 					cancel()
 				}
-			}}, Options{Keep: 1, Full: true})
+			}}, Options{Plain: true, Keep: 1, Full: true})
 			cancel()
 			mustHave(t, s, "", n.live)
 			if lists < at {
@@ -94,7 +94,7 @@ func TestLaggingList(t *testing.T) {
 		n, s := newNodes(30), &memory{}
 		mustCreate(t, n, s, Options{})
 		mustCreate(t, n, s, Options{})
-		r, err := Create(t.Context(), n, lagging{s, &memory{objects: maps.Clone(s.objects)}}, Options{Keep: 1, Full: true})
+		r, err := Create(t.Context(), n, lagging{s, &memory{objects: maps.Clone(s.objects)}}, Options{Plain: true, Keep: 1, Full: true})
 		if err != nil || r.Postponed != "" || len(r.Deleted) != 1 {
 			t.Fatalf("%+v, %v", r, err)
 		}

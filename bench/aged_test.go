@@ -117,7 +117,7 @@ func (a *agedCluster) compareBackups() {
 
 func (a *agedCluster) backUp() (addedBytes uint64) {
 	began := time.Now()
-	r, err := backup.Create(a.Context(), a.api, a.backups, backup.Options{Keep: 2})
+	r, err := backup.Create(a.Context(), a.api, a.backups, backup.Options{Plain: true, Keep: 2})
 	a.must(err)
 	a.say("a backup added %d MB in %.1f s", r.AddedBytes/1e6, time.Since(began).Seconds())
 	return r.AddedBytes
@@ -181,7 +181,7 @@ func (a *agedCluster) restore() {
 	config := testcluster.Config{Dir: dataDir(a.B), Nodes: 1}
 	withOrders(&config)
 	began := time.Now()
-	_, _, err := backup.Restore(a.Context(), a.backups, "", cluster.RestoreConfig{Name: "n1", DataDir: filepath.Join(config.Dir, "n1")}, nil)
+	_, _, err := backup.Restore(a.Context(), a.backups, "", cluster.RestoreConfig{Name: "n1", Resume: true, DataDir: filepath.Join(config.Dir, "n1")}, nil)
 	a.must(err)
 	a.report(time.Since(began).Seconds(), "restore-s")
 	restored, err := testcluster.Start(a.Context(), config)

@@ -36,13 +36,13 @@ func BenchmarkBackup(b *testing.B) {
 	var first, second backup.Report
 	began := time.Now()
 	during := loaded(b, api, half, "during", func(ctx context.Context) (err error) {
-		first, err = backup.Create(ctx, api, store, backup.Options{})
+		first, err = backup.Create(ctx, api, store, backup.Options{Plain: true})
 		return err
 	})
 	copied := time.Since(began)
 	began = time.Now()
 	again := loaded(b, api, half, "again", func(ctx context.Context) (err error) {
-		second, err = backup.Create(ctx, api, store, backup.Options{})
+		second, err = backup.Create(ctx, api, store, backup.Options{Plain: true})
 		return err
 	})
 	copiedAgain := time.Since(began)
@@ -52,7 +52,7 @@ func BenchmarkBackup(b *testing.B) {
 	if err := os.Mkdir(filepath.Join(dir, "restored"), 0o755); err != nil {
 		b.Fatal(err)
 	}
-	to := cluster.RestoreConfig{Name: "n1", DataDir: filepath.Join(dir, "restored", "n1")}
+	to := cluster.RestoreConfig{Name: "n1", Resume: true, DataDir: filepath.Join(dir, "restored", "n1")}
 	if _, _, err := backup.Restore(b.Context(), store, "", to, nil); err != nil {
 		b.Fatal(err)
 	}

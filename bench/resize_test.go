@@ -33,7 +33,7 @@ func BenchmarkResize(b *testing.B) {
 	ctx, cancel := context.WithTimeout(b.Context(), 20*time.Minute)
 	defer cancel()
 	store := backup.Dir(dataDir(b))
-	first, err := backup.Create(ctx, api, store, backup.Options{})
+	first, err := backup.Create(ctx, api, store, backup.Options{Plain: true})
 	must(err)
 
 	began, last := time.Now(), time.Now()
@@ -43,12 +43,12 @@ func BenchmarkResize(b *testing.B) {
 	}
 	must(api.FreezeCluster(ctx))
 	done("freeze")
-	second, err := backup.Create(ctx, api, store, backup.Options{})
+	second, err := backup.Create(ctx, api, store, backup.Options{Plain: true})
 	must(err)
 	done("backup")
 	debug.FreeOSMemory()
 	must(testcluster.ResetOwnPeak())
-	to := cluster.RestoreConfig{Name: c.Nodes[0].Name(), DataDir: c.Nodes[0].Dir() + "-new", Partitions: 2 * first.Partitions, Logger: slog.New(slog.DiscardHandler)}
+	to := cluster.RestoreConfig{Name: c.Nodes[0].Name(), Resume: true, StillFrozen: true, DataDir: c.Nodes[0].Dir() + "-new", Partitions: 2 * first.Partitions, Logger: slog.New(slog.DiscardHandler)}
 	_, _, err = backup.Restore(ctx, store, "", to, nil)
 	must(err)
 	done("restore")

@@ -23,15 +23,16 @@ type RestoreConfig struct {
 	Logger *slog.Logger
 	// Now reads the wall clock; nil: time.Now.
 	Now func() time.Time
-	// Paused makes a cluster that can be read, but runs no code, fires no timer and purges nothing until
-	// [Node.ResumeCluster].
-	Paused bool
+	// Resume lets the new cluster run as soon as it starts. If the old one still runs, both do the same work. Without it,
+	// the cluster is paused: it can be read, but runs no code, fires no timer and purges nothing until [Node.ResumeCluster].
+	Resume bool
 	// Partitions is how many partitions the new cluster gets, up to [MaxPartitions]; 0: those of the backup. With
 	// another number, DataDir needs room for a temporary second copy of the state.
 	Partitions int
-	// Thawed says that work has gone on since the backup of a frozen cluster: in that cluster, or in one that was restored
-	// from it. The backup is then restored like any other. Without it, activities that run at most once could run again.
-	Thawed bool
+	// StillFrozen says that the backup is of a frozen cluster, and that no work has been done since: neither there, nor
+	// in a cluster that was restored from it. Its tokens, requests and waiting activities then stay valid. If that is not
+	// true, activities that run at most once can run again.
+	StillFrozen bool
 }
 
 // RestoreSource is a backup: the state of all partitions at one consistent cut.
@@ -59,16 +60,14 @@ type Restored struct {
 	// DroppedSignals counts the failed signals that are gone, because merged partitions had more than one
 	// partition keeps. They are the oldest ones.
 	DroppedSignals int64
-	// Seamless is set if the backup is of a frozen cluster, and [RestoreConfig].Thawed was not set.
-	Seamless bool
 }
 
-// Restore makes the data directory of a node from a backup. When the node starts, it is a new
-// cluster, which continues everything from the moment of the cut. Other nodes join it as usual.
+// Restore makes the data directory of a node from a backup. When the node starts, it is a new, paused
+// cluster, which continues everything from the moment of the cut once it is resumed. Other nodes join it as usual.
 //
 // The new cluster takes nothing from the old one, which may still run: no message between nodes, no
 // result, no token of an activity, and no request that a client first sent before the end of the restore.
-// The exception is a cluster that was frozen: it has done nothing since, so its tokens and requests stay valid.
+// The exception is [RestoreConfig].StillFrozen.
 //
 // A node does not start with a directory in which a restore was interrupted. Another call of Restore
 // begins again there. Errors: ErrConfig (a setting is invalid, or the directory has something in it, which

@@ -12,7 +12,7 @@ import (
 // tellTimeout is how long [Node.ResumeCluster] waits for each node.
 const tellTimeout = 2 * time.Second
 
-// ResumeCluster ends the pause of a cluster that was restored with [RestoreConfig].Paused. It changes nothing
+// ResumeCluster ends the pause of a cluster that was made by [Restore]. It changes nothing
 // if the cluster is not paused. Error: ErrUnavailable.
 func (n *Node) ResumeCluster(ctx context.Context) error {
 	d, err := n.Describe(ctx)

@@ -40,7 +40,7 @@ func TestBackup(t *testing.T) {
 	program(t) // builds it
 	load := begin(t.Context(), api, 40, 20*time.Millisecond, "backup")
 	eventually(t, "there is something to back up", func() bool { return len(load.acked()) > 100 })
-	first := ask[backup.Report](t, reprise, "backup", "--to", place)
+	first := ask[backup.Report](t, reprise, "backup", "--plain", "--to", place)
 	if first.CopiedBytes != first.Bytes || first.Bytes == 0 {
 		t.Errorf("the first backup copied %d of %d bytes", first.CopiedBytes, first.Bytes)
 	}
@@ -59,7 +59,7 @@ func TestBackup(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	second := ask[backup.Report](t, reprise, "backup", "--to", place)
+	second := ask[backup.Report](t, reprise, "backup", "--plain", "--to", place)
 	if err := <-killed; err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if o := reprise.run(t, "restore", "--from", place, "--name", c.Nodes[0].Name(), "--data-dir", c.Nodes[0].Dir()); o.code != 0 {
+	if o := reprise.run(t, "restore", "--resume", "--from", place, "--name", c.Nodes[0].Name(), "--data-dir", c.Nodes[0].Dir()); o.code != 0 {
 		t.Fatalf("restore: %+v", o)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

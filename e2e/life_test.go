@@ -143,7 +143,7 @@ func (l *life) doublePartitions() {
 
 	// 3. Restore into a new directory.
 	first := l.cluster.Nodes[0]
-	to := nodes.RestoreConfig{Name: first.Name(), DataDir: first.Dir() + "-new", Partitions: 2 * frozen.Partitions, Logger: slog.New(slog.DiscardHandler)}
+	to := nodes.RestoreConfig{Name: first.Name(), Resume: true, StillFrozen: true, DataDir: first.Dir() + "-new", Partitions: 2 * frozen.Partitions, Logger: slog.New(slog.DiscardHandler)}
 	_, _, err := backup.Restore(l.ctx, store, "", to, nil)
 	l.must(err)
 

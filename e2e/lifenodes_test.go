@@ -125,7 +125,7 @@ func (l *life) await(what string, fits func(client.Cluster) bool) {
 
 func (l *life) backUp(store backup.Store) backup.Report {
 	l.t.Helper()
-	done, err := backup.Create(l.ctx, l.api, store, backup.Options{})
+	done, err := backup.Create(l.ctx, l.api, store, backup.Options{Plain: true})
 	l.must(err)
 	return done
 }

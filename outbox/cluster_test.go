@@ -92,10 +92,10 @@ func TestRestoredClusterKnowsReceipts(t *testing.T) {
 		return errors.Join(Signal(ctx, r.box, tx, journal.Key("before"), note, 1), Signal(ctx, r.box, tx, journal.Key("after"), note, 1))
 	})
 	r.sendAndDie(1)
-	made, err := backup.Create(ctx, r.c, store, backup.Options{})
+	made, err := backup.Create(ctx, r.c, store, backup.Options{Plain: true})
 	r.must(err)
 	r.sendAndDie(2)
-	_, _, err = backup.Restore(ctx, store, made.ID, cluster.RestoreConfig{Name: "n1", DataDir: dir, Logger: r.box.log}, nil)
+	_, _, err = backup.Restore(ctx, store, made.ID, cluster.RestoreConfig{Name: "n1", Resume: true, DataDir: dir, Logger: r.box.log}, nil)
 	r.must(err)
 
 	r.c = startNode(t, cluster.Config{DataDir: dir}).Client()

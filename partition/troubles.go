@@ -65,7 +65,7 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 		}
 		if f.Paused && !status.Ended() {
 			f.found.note(history.Trouble{
-				Kind: history.TroubleCapacity, Title: "the cluster is paused", Detail: `It was restored with --paused. "reprise cluster resume" lets it run.`, Count: l.rows, Filter: openFilter(),
+				Kind: history.TroubleCapacity, Title: "the cluster is paused", Detail: `It was restored from a backup. "reprise cluster resume" lets it run.`, Count: l.rows, Filter: openFilter(),
 			})
 		}
 		if f.Frozen && !status.Ended() {

@@ -104,7 +104,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	case c.State == history.MemoryTooSmall:
 		return a.onReason(reason.MemoryTooSmall, c)
 	case c.State == history.ClusterPaused:
-		return []Advice{{"The cluster was restored with --paused. If the old one does not run any more, let this one run", append(showCluster(), "resume")}}
+		return []Advice{{"The cluster is paused after its restore. If the old one does not run any more, let this one run", append(showCluster(), "resume")}}
 	case c.State == history.ClusterFrozen:
 		return []Advice{{"An operator has frozen the cluster. Unless a restored cluster takes over its work, let it run again", append(showCluster(), "thaw")}}
 	case c.State == history.NeedsUpgrade:

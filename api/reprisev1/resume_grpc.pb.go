@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ResumeService lets a cluster run that was restored with --paused.
+// ResumeService lets a cluster run that is paused after its restore.
 type ResumeServiceClient interface {
 	// ResumeCluster ends the pause for good. It changes nothing if the cluster is not paused.
 	ResumeCluster(ctx context.Context, in *ResumeClusterRequest, opts ...grpc.CallOption) (*ResumeClusterResponse, error)
@@ -56,7 +56,7 @@ func (c *resumeServiceClient) ResumeCluster(ctx context.Context, in *ResumeClust
 // All implementations must embed UnimplementedResumeServiceServer
 // for forward compatibility.
 //
-// ResumeService lets a cluster run that was restored with --paused.
+// ResumeService lets a cluster run that is paused after its restore.
 type ResumeServiceServer interface {
 	// ResumeCluster ends the pause for good. It changes nothing if the cluster is not paused.
 	ResumeCluster(context.Context, *ResumeClusterRequest) (*ResumeClusterResponse, error)

@@ -83,7 +83,7 @@ func TestCommandsSayThatTheyRetry(t *testing.T) {
 		code int
 	}{
 		{[]string{"restore", "--name", "n1", "--data-dir", t.TempDir(), "--from", place}, 3},
-		{[]string{"backup", "--to", place}, 0},
+		{[]string{"backup", "--plain", "--to", place}, 0},
 		{[]string{"backup", "verify", place}, 0},
 		{[]string{"backup", "list", place}, 0},
 		{[]string{"backup", "delete", place, "other"}, 3},
@@ -139,7 +139,7 @@ func TestBackup(t *testing.T) {
 		command(3, "backup", "verify", place)
 		var first, second backup.Report
 		for _, r := range []*backup.Report{&first, &second} {
-			if err := json.Unmarshal([]byte(command(0, "backup", "--to", place, "-o", "json").stdout), r); err != nil {
+			if err := json.Unmarshal([]byte(command(0, "backup", "--plain", "--to", place, "-o", "json").stdout), r); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -154,7 +154,7 @@ func TestBackup(t *testing.T) {
 		if got := command(0, "backup", "list", place).stdout; strings.Count(got, "\n") != 3 || strings.Index(got, second.ID) > strings.Index(got, first.ID) {
 			t.Errorf("list:\n%s", got)
 		}
-		if got := command(0, "backup", "--to", place, "--keep", "2").stdout; !strings.Contains(got, "Deleted because of --keep: "+first.ID) {
+		if got := command(0, "backup", "--plain", "--to", place, "--keep", "2").stdout; !strings.Contains(got, "Deleted because of --keep: "+first.ID) {
 			t.Errorf("--keep: %s", got)
 		}
 		command(0, "backup", "delete", place, second.ID)
@@ -172,7 +172,7 @@ func TestBackupErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	place := t.TempDir()
-	if got := try(t, "", "backup", "--to", place); got.code != 0 {
+	if got := try(t, "", "backup", "--plain", "--to", place); got.code != 0 {
 		t.Fatal(got.stderr)
 	}
 	for _, c := range []struct {
@@ -181,12 +181,13 @@ func TestBackupErrors(t *testing.T) {
 		stderr string
 	}{
 		{"backup", 2, "want a location for backups"},
-		{"backup --to ftp://x", 2, "want a directory, or s3://BUCKET/FOLDER"},
-		{"backup --to s3://", 2, "want s3://BUCKET"},
-		{"backup --to " + photos, 5, "holiday.jpg; choose an empty location"},
-		{"backup --to " + photos + "/holiday.jpg/x", 7, "cannot use the storage"},
-		{"backup --to " + place + " --keep -1", 2, "negative"},
-		{"backup --to " + place + " --keep-all-for -1h", 2, "negative"},
+		{"backup --to " + place, 2, "either --encrypt-to with a public key of age, or --plain"},
+		{"backup --plain --to ftp://x", 2, "want a directory, or s3://BUCKET/FOLDER"},
+		{"backup --plain --to s3://", 2, "want s3://BUCKET"},
+		{"backup --plain --to " + photos, 5, "holiday.jpg; choose an empty location"},
+		{"backup --plain --to " + photos + "/holiday.jpg/x", 7, "cannot use the storage"},
+		{"backup --plain --to " + place + " --keep -1", 2, "negative"},
+		{"backup --plain --to " + place + " --keep-all-for -1h", 2, "negative"},
 		{"backup " + place, 2, "unknown command"},
 		{"backup verify", 2, "accepts between 1 and 2"},
 		{"backup verify " + place + " -o xml", 2, "json or table"},
@@ -214,7 +215,7 @@ func TestBackupErrors(t *testing.T) {
 		t.Errorf("a damaged backup: %+v", got)
 	}
 	// What must be done first is said before anything is read.
-	got := try(t, "", "restore", "--from", place, "--name", "n1", "--data-dir", t.TempDir())
+	got := try(t, "", "restore", "--resume", "--from", place, "--name", "n1", "--data-dir", t.TempDir())
 	if got.code != 7 || !strings.HasPrefix(got.stderr, "Make sure that the old cluster does not run any more") || !strings.Contains(got.stderr, ", partition 1: ") {
 		t.Errorf("restore a damaged backup: %+v", got)
 	}

@@ -26,9 +26,9 @@ func TestFreezeAndThaw(t *testing.T) {
 		{"cluster" + at, cli.ExitOK, "FROZEN"},
 		{"terminate any" + at, cli.ExitUnreachable, "try again later"},
 		{"terminate any" + at, cli.ExitUnreachable, "Reads still work"},
-		{"backup --to " + place + at, cli.ExitOK, "The cluster is frozen"},
-		{"restore --name n1 --from " + place + " --data-dir " + t.TempDir(), cli.ExitOK, "--thawed"},
-		{"cluster thaw" + at, cli.ExitOK, "make a new backup"},
+		{"backup --plain --to " + place + at, cli.ExitOK, "The cluster is frozen"},
+		{"restore --name n1 --from " + place + " --data-dir " + t.TempDir(), cli.ExitOK, "restore again with --still-frozen"},
+		{"cluster thaw" + at, cli.ExitOK, "--still-frozen"},
 		{"cluster thaw" + at, cli.ExitOK, "is not frozen"},
 		{"backup list " + place, cli.ExitOK, "yes\n"},
 		{"terminate any" + at, cli.ExitNotFound, "any"},
@@ -42,11 +42,12 @@ func TestFreezeAndThaw(t *testing.T) {
 	if err := json.Unmarshal([]byte(try(t, "", "backup", "list", place, "-o", "json").stdout), &frozen); err != nil || len(frozen) != 1 {
 		t.Fatalf("listed %+v, %v", frozen, err)
 	}
-	for _, want := range []string{"continues exactly there", "a later backup shows"} {
-		if got := try(t, "", "restore", "--name", "n1", "--from", place, "--backup", frozen[0].ID, "--data-dir", t.TempDir()); got.code != cli.ExitOK || !strings.Contains(got.stderr, want) {
+	for i, want := range []string{"Restored backup", "shows it at work"} {
+		got := try(t, "", "restore", "--still-frozen", "--name", "n1", "--from", place, "--backup", frozen[0].ID, "--data-dir", t.TempDir())
+		if got.code != []int{cli.ExitOK, cli.ExitRefused}[i] || !strings.Contains(got.stdout+got.stderr, want) {
 			t.Errorf("want %q: %+v", want, got)
 		}
-		if got := try(t, "", strings.Fields("backup --to "+place+at)...); got.code != cli.ExitOK {
+		if got := try(t, "", strings.Fields("backup --plain --to "+place+at)...); got.code != cli.ExitOK {
 			t.Fatalf("%+v", got)
 		}
 	}

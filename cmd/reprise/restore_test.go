@@ -13,10 +13,10 @@ import (
 func TestBackupsOfTwoClustersInOnePlace(t *testing.T) {
 	place := t.TempDir()
 	for clusters := 1; clusters <= 2; clusters++ {
-		exits(t, cli.ExitOK, "backup --to "+place+" --address "+openRestaurant(t))
+		exits(t, cli.ExitOK, "backup --plain --to "+place+" --address "+openRestaurant(t))
 		for _, line := range []string{"backup verify " + place, "restore --name n1 --from " + place + " --data-dir " + t.TempDir()} {
 			got := try(t, "", strings.Fields(line)...)
-			if got.code != cli.ExitOK || strings.Contains(got.stderr, "the location also has backup") != (clusters == 2) {
+			if got.code != []int{1: cli.ExitOK, 2: cli.ExitUsage}[clusters] || strings.Count(got.stderr, ", newest backup ") != 2*(clusters-1) {
 				t.Errorf("%s, with %d clusters: %+v", line, clusters, got)
 			}
 		}
@@ -25,7 +25,7 @@ func TestBackupsOfTwoClustersInOnePlace(t *testing.T) {
 
 func TestRestoreWithPartitions(t *testing.T) {
 	place := t.TempDir()
-	exits(t, cli.ExitOK, "backup --to "+place+" --address "+openRestaurant(t))
+	exits(t, cli.ExitOK, "backup --plain --to "+place+" --address "+openRestaurant(t))
 	t.Setenv("REPRISE_PARTITIONS", "9") // as in the environment of a node
 	for _, c := range []struct {
 		flags string
@@ -37,7 +37,9 @@ func TestRestoreWithPartitions(t *testing.T) {
 		{"--partitions 11", cli.ExitOK, "The number of partitions is now 11"},
 		{"--partitions 11", cli.ExitOK, "was not frozen"},
 		{"--partitions 11 -o json", cli.ExitOK, `"partitions": 11`},
-		{"", cli.ExitOK, "Restored backup"},
+		{"", cli.ExitOK, "The cluster is paused"},
+		{"--resume", cli.ExitOK, "Make sure that the old cluster does not run"},
+		{"--still-frozen", cli.ExitRefused, "shows it at work"},
 	} {
 		got := try(t, "", strings.Fields("restore --name n1 --from "+place+" --data-dir "+t.TempDir()+" "+c.flags)...)
 		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) || strings.Contains(got.stdout, "is now 9") {

@@ -167,6 +167,7 @@ func (c chart) checkRefusals(t *testing.T) {
 		{"server", "accessFiles={sso/secret}", "accessFiles"},
 		{"server", "backup.tokenSecret=", "the role backup"},
 		{"server", "backup.to=/backups", "backup"},
+		{"server", "backup.plain=false", "backup.encryptTo"},
 		{"server", "backup.encryptTo={backup.key}", "encryptTo"},
 		{"server", "monitoring.rules=alerts.yaml", "--set-file"},
 		{"server", "workers.image=shop:1", "the role work"},

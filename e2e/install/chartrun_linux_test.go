@@ -61,7 +61,7 @@ func TestChartRuns(t *testing.T) {
 		key, err := age.GenerateX25519Identity()
 		k.must(err)
 		k.secrets[secretKey{"backup-key", "identity"}] = key.String()
-		k.release = c.render(t, "embedded", "--set", "backup.encryptTo={"+key.Recipient().String()+"}")
+		k.release = c.render(t, "embedded", "--set", "backup.plain=false,backup.encryptTo={"+key.Recipient().String()+"}")
 		k.install()
 		k.runJob(k.release.one(t, "CronJob").Spec.JobTemplate.Spec.Template)
 		k.stop(threePods...)
@@ -70,7 +70,7 @@ func TestChartRuns(t *testing.T) {
 		for _, name := range threePods {
 			delete(k.claims, "data-"+name)
 		}
-		k.release = c.render(t, "embedded", "--set", "restore.enabled=true,restore.identitySecret=backup-key,restore.paused=true,restore.partitions=4,restore.thawed=true")
+		k.release = c.render(t, "embedded", "--set", "restore.enabled=true,restore.identitySecret=backup-key,restore.partitions=4")
 		if k.startNodes(); len(k.pods) > 0 || len(k.release.of("CronJob")) > 0 {
 			t.Fatal("nodes or backups run during the restore")
 		}
@@ -92,7 +92,7 @@ func TestChartRuns(t *testing.T) {
 	t.Run("one pod without TLS", func(t *testing.T) {
 		t.Parallel()
 		k := newKubelet(t, programs)
-		k.release = c.render(t, "trial", "--set", "replicas=1,settings.samples=true,settings.partitions=1,backup.enabled=true,backup.volumeClaim=backups")
+		k.release = c.render(t, "trial", "--set", "replicas=1,settings.samples=true,settings.partitions=1,backup.enabled=true,backup.plain=true,backup.volumeClaim=backups")
 		k.install()
 		k.runJob(k.release.one(t, "CronJob").Spec.JobTemplate.Spec.Template)
 		if k.cluster().LastBackup.IsZero() {

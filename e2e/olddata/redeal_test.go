@@ -52,7 +52,7 @@ func TestOtherPartitionsForEveryRelease(t *testing.T) {
 				down.Lock()
 				c.stop()
 				c.disk = vfs.NewMem()
-				to := cluster.RestoreConfig{Name: Nodes[0], DataDir: "/" + Nodes[0], FS: c.disk, Logger: slog.New(slog.DiscardHandler), Partitions: []int{7, 1, 12, 5}[i%4]}
+				to := cluster.RestoreConfig{Name: Nodes[0], Resume: true, DataDir: "/" + Nodes[0], FS: c.disk, Logger: slog.New(slog.DiscardHandler), Partitions: []int{7, 1, 12, 5}[i%4]}
 				unlocked, err := backup.WithIdentities(place, key.String())
 				check(t, err)
 				_, _, err = backup.Restore(c.ctx(), unlocked, "", to, nil)

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrPaused: the request was refused because the cluster is paused. Nothing was done.
-var ErrPaused = errors.New(`the cluster was restored with --paused; nothing runs until "reprise cluster resume"`)
+var ErrPaused = errors.New(`the cluster is paused after its restore; nothing runs until "reprise cluster resume"`)
 
 // A leader can only begin paused. Then it has no attempt, timer or episode in memory, and only chores would
 // load or start one. So a pause is a shorter list of chores, and the refusal of requests. The exception is a child

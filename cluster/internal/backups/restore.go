@@ -37,14 +37,14 @@ type CutSettings struct {
 
 // RestoreConfig is explained at RestoreConfig of package cluster.
 type RestoreConfig struct {
-	Name       string
-	DataDir    string
-	FS         vfs.FS
-	Logger     *slog.Logger
-	Now        func() time.Time
-	Paused     bool
-	Partitions int
-	Thawed     bool
+	Name        string
+	DataDir     string
+	FS          vfs.FS
+	Logger      *slog.Logger
+	Now         func() time.Time
+	Resume      bool
+	Partitions  int
+	StillFrozen bool
 }
 
 // Source is explained at RestoreSource of package cluster.
@@ -62,7 +62,6 @@ type Restored struct {
 	Rows, Bytes    uint64
 	Partitions     int
 	DroppedSignals int64
-	Seamless       bool
 }
 
 // Partition is a partition of a backup.
@@ -82,7 +81,7 @@ func Restore(ctx context.Context, cfg RestoreConfig, from Source) (Restored, err
 	if err := local.FillDataDir(cfg.FS, cfg.DataDir, record, map[string][]byte{rollout.ReleasesFile: r.releases}, func(raftDir string) error { return r.fill(ctx, raftDir) }); err != nil {
 		return Restored{}, err
 	}
-	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load(), Partitions: len(r.layout.Partitions), DroppedSignals: r.droppedSignals.Load(), Seamless: r.seamless}
+	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load(), Partitions: len(r.layout.Partitions), DroppedSignals: r.droppedSignals.Load()}
 	cfg.Logger.Info("restored a backup as a new cluster", "cluster", done.Cluster, "dir", cfg.DataDir, "rows", done.Rows, "bytes", done.Bytes,
 		"partitions", done.Partitions, "dropped_signals", done.DroppedSignals)
 	return done, nil
@@ -100,9 +99,7 @@ type restore struct {
 	// old has the partitions of the backup, if the new cluster gets others.
 	old            *layout.Layout
 	droppedSignals atomic.Int64
-	// seamless is set if nothing has happened since the cut.
-	seamless bool
-	releases []byte // see [CutSettings].EntityReleases
+	releases       []byte // see [CutSettings].EntityReleases
 
 	mu           sync.Mutex // protects answersSince
 	answersSince time.Time  // the latest [partition.Restoration].AnswersSince that was read
@@ -130,25 +127,27 @@ func (r *restore) plan() (err error) {
 		r.old, r.layout = r.layout, layout.New(r.layout.Cluster, r.layout.Nodes, r.Partitions)
 		r.layout.FormatLevel = r.old.FormatLevel
 	}
-	r.layout.Paused = r.Paused
-	if len(r.source.Settings) == 0 { // before release 0.2
-		return nil
-	}
+	r.layout.Paused = !r.Resume
 	var settings CutSettings
-	if err := json.Unmarshal(r.source.Settings, &settings); err != nil {
-		return damagedBackup(fmt.Errorf("decode the settings of task hubs: %w", err))
+	if len(r.source.Settings) > 0 { // since release 0.2
+		if err := json.Unmarshal(r.source.Settings, &settings); err != nil {
+			return damagedBackup(fmt.Errorf("decode the settings of task hubs: %w", err))
+		}
+		r.layout.Settings = settings.Settings
 	}
-	r.layout.Settings, r.seamless = settings.Settings, settings.Frozen && !r.Thawed
+	if r.StillFrozen && !settings.Frozen {
+		return fmt.Errorf("%w: the cluster was not frozen for this backup, so it cannot be still frozen", local.ErrConfig)
+	}
 	if settings.Revoked.Bans(r.Name) {
 		return fmt.Errorf("%w: node %s was removed and revoked before this backup; choose another name", local.ErrConfig, r.Name)
 	}
-	if !r.seamless {
+	if !r.StillFrozen {
 		r.layout.Restored = r.Now().UTC()
 	}
 	r.releases = settings.EntityReleases
 	// Somebody may restore the backup because the deletion was a mistake, and nobody could stop it.
 	// The heir of a frozen cluster goes on with it.
-	maps.DeleteFunc(r.layout.Hubs, func(_ history.TaskHub, s history.HubSettings) bool { return s.Deleted && !r.seamless })
+	maps.DeleteFunc(r.layout.Hubs, func(_ history.TaskHub, s history.HubSettings) bool { return s.Deleted && !r.StillFrozen })
 	return nil
 }
 
@@ -239,7 +238,7 @@ func (r *restore) partition(ctx context.Context, id uint32, lanes *partition.Lan
 
 // row returns a row of the backup as the new cluster needs it, or false if that must not have it.
 func (r *restore) row(key, value []byte) (_ []byte, keep bool, err error) {
-	if !r.seamless {
+	if !r.StillFrozen {
 		return partition.RestoreRow(key, value)
 	}
 	restored, keep, err := partition.ContinueRow(key, value)
@@ -257,7 +256,7 @@ func (r *restore) row(key, value []byte) (_ []byte, keep bool, err error) {
 
 // lastRow returns the row that ends a new partition, when all its other rows have been read.
 func (r *restore) lastRow(id uint32) (key, value []byte) {
-	if !r.seamless { // the old cluster may have executed requests until now
+	if !r.StillFrozen { // the old cluster may have executed requests until now
 		return partition.RestoredRow(id, r.Now())
 	}
 	r.mu.Lock()

@@ -184,21 +184,21 @@ func TestRestoreOfAFrozenCluster(t *testing.T) {
 				late := startOf("chain", "late", 1)
 				late.Identity = requestNow("sent to the old cluster")
 
-				n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions})
+				n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Resume: true, StillFrozen: true})
 				w.eachStepRanOnce(ran)
 				w.run(n, n, late)
 
 				// That cluster has done the work, so the next one must not trust the freeze.
-				n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Thawed: true})
+				n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Resume: true})
 				if in := w.end("a", refOf("once")); in.Status != history.Failed || !strings.Contains(in.Failure.Message, "at most once") {
-					t.Errorf("with Thawed, the instance is %v: %+v", in.Status, in.Failure)
+					t.Errorf("without StillFrozen, the instance is %v: %+v", in.Status, in.Failure)
 				}
 				// Its heirs do not know the old requests either.
 				if err := n.FreezeCluster(w.within(time.Minute)); err != nil {
 					t.Fatal(err)
 				}
 				backup, _, _ = w.backUp(n)
-				n = w.redeal(backup, cluster.RestoreConfig{Partitions: 4})
+				n = w.redeal(backup, cluster.RestoreConfig{Partitions: 4, Resume: true, StillFrozen: true})
 				if _, err := n.StartInstance(w.within(time.Minute), late); !errors.Is(err, leader.ErrRequestExpired) {
 					t.Errorf("a request from before an ordinary restore: %v", err)
 				}
@@ -220,7 +220,7 @@ func TestTokenOutlivesAFreeze(t *testing.T) {
 		},
 		"restore": func(w *testCluster, n *testNode) *testNode {
 			backup, _, _ := w.backUp(n)
-			return w.redeal(backup, cluster.RestoreConfig{Partitions: 9})
+			return w.redeal(backup, cluster.RestoreConfig{Partitions: 9, Resume: true, StillFrozen: true})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -270,7 +270,7 @@ func TestDeletionOfATaskHubOutlivesAFreeze(t *testing.T) {
 			t.Fatal(err)
 		}
 		backup, _, _ := w.backUp(n)
-		n = w.redeal(backup, cluster.RestoreConfig{Partitions: 2, Paused: true})
+		n = w.redeal(backup, cluster.RestoreConfig{Partitions: 2, StillFrozen: true})
 		if hub, err := n.TaskHub(w.within(time.Minute), "gone"); err != nil || !hub.Settings.Deleted {
 			t.Errorf("the task hub: %+v, %v", hub, err)
 		}

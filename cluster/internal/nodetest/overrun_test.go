@@ -71,7 +71,7 @@ func TestFloodedSaga(t *testing.T) {
 					pass(time.Minute)
 
 					backup, _, _ := w.backUp(n) // under new rules, it is in the middle of its undo
-					n = w.redeal(backup, cluster.RestoreConfig{Partitions: 3})
+					n = w.redeal(backup, cluster.RestoreConfig{Partitions: 3, Resume: true})
 					w.run(n, n, startOf("swamp.sender", "dry", "dry"))
 					w.end("a", ref)
 					in := w.status(n, ref)

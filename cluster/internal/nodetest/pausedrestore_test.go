@@ -93,7 +93,7 @@ func TestPausedRestore(t *testing.T) {
 
 		w.bind = bindRehearsed(&ran, false)
 		w.disks["x"], backup.FormatLevel = vfs.NewMem(), levelOfRelease03
-		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Paused: true, Logger: w.logger()}, backup); err != nil {
+		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
 		w.start("x", 1)
@@ -178,7 +178,7 @@ func TestPausedRestoreCorrectsSchedules(t *testing.T) {
 			})
 		}
 		w.disks["x"], backup.FormatLevel = vfs.NewMem(), levelOfRelease03
-		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Paused: true, Logger: w.logger()}, backup); err != nil {
+		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
 		x := w.start("x", 1)

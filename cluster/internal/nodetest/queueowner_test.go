@@ -108,7 +108,7 @@ func TestFlowIsChangedAfterAPausedRestore(t *testing.T) {
 		w.crash("a")
 		time.Sleep(2 * testDeathDelay) // until membership has forgotten it
 		w.disks["x"] = vfs.NewMem()
-		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Paused: true, Logger: w.logger()}, backup); err != nil {
+		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
 		x := w.start("x", 1)

@@ -136,7 +136,7 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 			for table, rows := range tables {
 				seen[table] += rows
 			}
-			n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Paused: round == 1})
+			n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Resume: round != 1})
 			worker.moveTo(n)
 			if again, _, _ := w.backUp(n); len(again.Partitions) != partitions { // which checks all partitions
 				t.Fatalf("the cluster has %d partitions, not %d", len(again.Partitions), partitions)
@@ -323,10 +323,10 @@ func TestTokenOfOtherPartitionsIsRefused(t *testing.T) {
 		}
 		backup, _, _ := w.backUp(n)
 		rest := cluster.EntitiesQuery{Hub: "default", Token: first.Token}
-		if list, err := w.redeal(backup, cluster.RestoreConfig{Partitions: 4}).Entities(t.Context(), rest); err != nil || len(list.Entities) != accounts-2 {
+		if list, err := w.redeal(backup, cluster.RestoreConfig{Partitions: 4, Resume: true}).Entities(t.Context(), rest); err != nil || len(list.Entities) != accounts-2 {
 			t.Errorf("with as many partitions: %+v, %v", list, err)
 		}
-		n = w.redeal(backup, cluster.RestoreConfig{Partitions: cluster.MaxPartitions})
+		n = w.redeal(backup, cluster.RestoreConfig{Partitions: cluster.MaxPartitions, Resume: true})
 		_, err = n.Entities(t.Context(), rest)
 		_, other := n.FailedSignals(t.Context(), cluster.FailedSignalsQuery{Hub: "default", Token: first.Token})
 		if !errors.Is(err, leader.ErrInvalid) || !errors.Is(other, leader.ErrInvalid) {
@@ -346,7 +346,7 @@ func TestEpochsBeginAboveAllOldOnes(t *testing.T) {
 		backup, _, _ := w.backUp(n)
 		const highest = 1 << 60 // more than a restore adds
 		backup.Partitions[2].Epoch = highest
-		again, _, _ := w.backUp(w.redeal(backup, cluster.RestoreConfig{Partitions: 5}))
+		again, _, _ := w.backUp(w.redeal(backup, cluster.RestoreConfig{Partitions: 5, Resume: true}))
 		for _, p := range again.Partitions {
 			if p.Epoch <= highest {
 				t.Errorf("partition %d has the epoch %d", p.ID, p.Epoch)

@@ -55,7 +55,7 @@ func (w *testCluster) backUp(n *testNode) (backup cluster.RestoreSource, inTrans
 func (w *testCluster) restore(name string, backup cluster.RestoreSource) *testNode {
 	w.t.Helper()
 	w.disks[name] = vfs.NewMem()
-	restored, err := cluster.Restore(w.t.Context(), cluster.RestoreConfig{Name: name, DataDir: "/data", FS: w.disks[name], Logger: w.logger()}, backup)
+	restored, err := cluster.Restore(w.t.Context(), cluster.RestoreConfig{Name: name, DataDir: "/data", FS: w.disks[name], Resume: true, Logger: w.logger()}, backup)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func TestRestoreWithWrongClock(t *testing.T) {
 		time.Sleep(2 * testDeathDelay)
 		w.disks["x"] = vfs.NewMem()
 		ahead := func() time.Time { return time.Now().Add(time.Hour) }
-		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Now: ahead, Logger: w.logger()}, backup); err != nil {
+		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Now: ahead, Resume: true, Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
 		x := w.start("x", 1)

@@ -34,7 +34,7 @@ func TestRestoreTakesNoAttemptOfAWorker(t *testing.T) {
 		pass(2 * testDeathDelay) // until the new node cannot meet it
 
 		w.disks["x"] = vfs.NewMem()
-		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Logger: w.logger()}, backup); err != nil {
+		if _, err := cluster.Restore(t.Context(), cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: w.disks["x"], Resume: true, Logger: w.logger()}, backup); err != nil {
 			t.Fatal(err)
 		}
 		x := w.start("x", 1)

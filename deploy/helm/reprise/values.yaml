@@ -148,8 +148,10 @@ backup:
   to: ""
   volumeClaim: ""
   keep: 7
-  encryptTo: [] # public keys of age
-  args: [] # such as [--keep-daily-for=30d, --encrypted-only]
+  # Give either public keys of age, or plain: true. Whoever can read a plain backup sees all inputs and results.
+  encryptTo: []
+  plain: false
+  args: [] # such as [--keep-daily-for=30d]
   # A Secret whose key "token" has a token with the role backup.
   tokenSecret: ""
   # Instead: the audience for a token of serviceAccountName. The access file must name the issuer of Kubernetes.
@@ -171,11 +173,11 @@ backup:
 # Runs no node, but fills the volume of the first one from the location of the backups.
 restore:
   enabled: false
-  backup: "" # the ID; empty: the newest
+  backup: "" # the ID of a backup or of a cluster; empty: the newest, if the location has only one cluster
   identitySecret: "" # a Secret whose key "identity" has the private key of age
   partitions: 0 # 0: as in the backup
-  thawed: false # the backup is of a frozen cluster, but work has gone on since
-  paused: false
+  stillFrozen: false # the backup is of a frozen cluster, and no cluster has done its work since
+  resume: false # run at once, without "reprise cluster resume"; the old cluster must have stopped
 
 # Objects for the Prometheus Operator.
 monitoring:

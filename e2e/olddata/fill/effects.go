@@ -38,7 +38,8 @@ func (f *filler) addEffects(batch string) {
 // addJournals makes a backup, after which the replicas note their changes for an increment.
 func (f *filler) addJournals() {
 	dir := get(os.MkdirTemp("", "olddata-backup-"))
-	get(backup.Create(f.ctx, f.client, backup.Dir(dir), backup.Options{}))
+	const anyKey = "age1gg5s7m84pk4m3ms9yrpl6r4a92auz6mwp4a902jd6h98pvendvesqrp8vs" // releases differ in how they ask for a plain backup
+	get(backup.Create(f.ctx, f.client, backup.Dir(dir), backup.Options{EncryptTo: []string{anyKey}}))
 	must(os.RemoveAll(dir))
 }
 

@@ -20,9 +20,9 @@ func (r *trial) loseAndRestore() {
 	defer close(r.restored)
 	time.Sleep(programsPerCase * stagger / 2)
 	store := backup.Dir(r.t.TempDir())
-	report, err := backup.Create(r.ctx, r.client, store, backup.Options{})
+	report, err := backup.Create(r.ctx, r.client, store, backup.Options{Plain: true})
 	for end := time.Now().Add(patience); err != nil && time.Now().Before(end) && pause(r.ctx, lag); { // nodes die
-		report, err = backup.Create(r.ctx, r.client, store, backup.Options{})
+		report, err = backup.Create(r.ctx, r.client, store, backup.Options{Plain: true})
 	}
 	r.beforeRestore.Wait()
 	if err == nil {
@@ -53,7 +53,7 @@ func (w *world) replaceCluster(restore func(cluster.RestoreConfig) error) error 
 		h.disk = vfs.NewCrashableMem()
 	}
 	first := w.nodes[0]
-	if err := restore(cluster.RestoreConfig{Name: first.name, DataDir: dataDir, FS: first.disk, Logger: w.log}); err != nil {
+	if err := restore(cluster.RestoreConfig{Name: first.name, Resume: true, DataDir: dataDir, FS: first.disk, Logger: w.log}); err != nil {
 		return err
 	}
 	w.startAll()

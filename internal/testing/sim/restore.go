@@ -177,7 +177,7 @@ func (b *backup) checkRestored(o Options, book *ledger, old *workload) []string 
 		time.Sleep(time.Minute) // until no message is under way
 	}()
 	first := world.nodes[0]
-	to := cluster.RestoreConfig{Name: string(first.name), DataDir: "/data", FS: first.disk, Logger: o.Logger, Paused: o.Seed%2 == 1, Partitions: int(world.partitions)}
+	to := cluster.RestoreConfig{Name: string(first.name), DataDir: "/data", FS: first.disk, Logger: o.Logger, Resume: o.Seed%2 == 0, Partitions: int(world.partitions)}
 	if o.Bug.Restore != nil {
 		if err := o.Bug.Restore(to, &b.RestoreSource); err != nil {
 			panic(err) // as a problem, it would count as the detection of the bug
@@ -191,7 +191,7 @@ func (b *backup) checkRestored(o Options, book *ledger, old *workload) []string 
 	if err != nil {
 		return []string{"G16: " + err.Error()}
 	}
-	if to.Paused {
+	if !to.Resume {
 		if err := endPause(world.running(0), book, effects); err != nil {
 			return []string{"G33: " + err.Error()}
 		}

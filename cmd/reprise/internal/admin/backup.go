@@ -33,13 +33,16 @@ func BackupCommand(p *cli.Program) *cobra.Command {
 	var encryptTo []string
 	var o backup.Options
 	cmd := &cobra.Command{
-		Use:   "backup --to PLACE",
+		Use:   "backup --to PLACE {--encrypt-to KEY | --plain}",
 		Short: "Back up a running cluster",
 		Long: `Back up a running cluster. PLACE is ` + stores.Places + `.
 
 The backup has everything that was acknowledged before the command began. The first one
 copies everything, later ones what has changed. If the command is interrupted, start it
 again: it continues where it ended.
+
+Give a public key of age with --encrypt-to. With --plain instead, whoever can read the backup sees all
+inputs and results. A place that has had an encrypted backup refuses plain ones.
 
 Without a --keep flag, all backups stay. With several, a backup stays if any of them keeps it.
 
@@ -49,9 +52,9 @@ AWS_S3_ADDRESSING_STYLE=virtual.
 
 For Azure, set AZURE_STORAGE_CONNECTION_STRING. Or set only AZURE_STORAGE_ACCOUNT, to use
 a managed identity, a workload identity or "az login".`,
-		Example: `  reprise backup --to /backups/orders --keep 7     back up, and keep the newest seven
-  reprise backup verify /backups/orders            read the newest backup, and check it
-  reprise restore --from /backups/orders --name n1 --data-dir /var/lib/reprise`,
+		Example: `  reprise backup --to /backups/orders --encrypt-to age1… --keep 7    back up, and keep the newest seven
+  reprise backup verify /backups/orders --identity backup.key        read the newest backup, and check it
+  reprise restore --from /backups/orders --identity backup.key --name n1 --data-dir /var/lib/reprise`,
 		Args: cobra.NoArgs,
 	}
 	t.Flags(cmd)
@@ -61,7 +64,7 @@ a managed identity, a workload identity or "az login".`,
 	f.DurationVar(&o.KeepAllFor, "keep-all-for", 0, "keep all backups up to this `age`, such as 2h, and delete others")
 	f.DurationVar(&o.KeepHourlyFor, "keep-hourly-for", 0, "keep the last backup of each hour up to this `age`, such as 2d, and delete others")
 	f.DurationVar(&o.KeepDailyFor, "keep-daily-for", 0, "keep the last backup of each day (UTC) up to this `age`, such as 30d, and delete others")
-	f.BoolVar(&o.EncryptedOnly, "encrypted-only", false, "mark the place, so that later backups without --encrypt-to are refused")
+	f.BoolVar(&o.Plain, "plain", false, "do not encrypt the backup")
 	f.BoolVar(&o.Full, "full", false, "copy everything again, for example after \"backup verify\" found damage")
 	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt for this public `key` of age, or for the keys in this file; can be repeated")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -70,8 +73,6 @@ a managed identity, a workload identity or "az login".`,
 			return cli.Usage("--keep %d is negative", o.Keep)
 		case err != nil:
 			return cli.Usage("%v", err)
-		case o.EncryptedOnly && len(encryptTo) == 0:
-			return cli.Usage("--encrypted-only needs --encrypt-to")
 		}
 		store, err := openStore(to)
 		if err != nil {
@@ -80,13 +81,13 @@ a managed identity, a workload identity or "az login".`,
 		if o.EncryptTo, err = publicKeys(encryptTo); err != nil {
 			return err
 		}
+		if o.Plain == (len(o.EncryptTo) > 0) {
+			return wantKeyOrPlain("backup")
+		}
 		o.Progress = showProgress(p)
 		r, err := backup.Create(p.NoteRetries(ctx), c, store, o)
 		if r.ID == "" {
 			return err
-		}
-		if r.PlainBesideEncrypted {
-			p.Note(`backup %s is not encrypted, but earlier ones in this location are; if you forgot --encrypt-to, remove it with "reprise backup delete", and use --encrypted-only`, r.ID)
 		}
 		if r.Unrecorded != "" {
 			p.Note("the backup is complete, but the cluster could not record it, so its metrics show an older one: %s", r.Unrecorded)
@@ -158,10 +159,12 @@ func backupVerifyCommand(p *cli.Program) *cobra.Command {
 	var identities identityFiles
 	var output string
 	cmd := &cobra.Command{
-		Use:   "verify PLACE [BACKUP]",
+		Use:   "verify PLACE [BACKUP | CLUSTER]",
 		Short: "Read a backup, and check that it can be restored",
 		Long: `Read a whole backup, by default the newest one, and check it. If it is damaged, the exit
-code is 7, and the command names an older backup that is intact.`,
+code is 7, and the command names an older backup that is intact.
+
+If the place has backups of several clusters, give the ID of a backup or of a cluster.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	identities.flag(cmd.Flags())
@@ -177,9 +180,6 @@ code is 7, and the command names an older backup that is intact.`,
 		}
 		if err != nil {
 			return err
-		}
-		if optional(args) == "" {
-			noteOtherClusters(ctx, p, store, b)
 		}
 		if output == "json" {
 			return p.PrintJSON(b)

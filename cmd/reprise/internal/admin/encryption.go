@@ -23,6 +23,12 @@ func publicKeys(values []string) ([]string, error) {
 	return r.Names, nil
 }
 
+// wantKeyOrPlain is the error if a command has both --encrypt-to and --plain, or neither.
+func wantKeyOrPlain(what string) error {
+	return cli.Usage("want either --encrypt-to with a public key of age, or --plain\n"+
+		"Whoever can read a plain %s sees all inputs and results. \"age-keygen -o %[1]s.key\" makes a key.", what)
+}
+
 // archiveKeys returns the setting of a task hub for the values of --encrypt-to.
 func archiveKeys(values []string) (string, error) {
 	if len(values) == 1 && values[0] == "none" {

@@ -22,7 +22,7 @@ A backup of the frozen cluster has all that it has done, so a restore loses and 
 
 The freeze lasts until "reprise cluster thaw": also after restarts, and if this command is
 interrupted or times out. Run the command again to go on waiting.`,
-		Example: `  reprise cluster freeze --timeout 5m && reprise backup --to /backups/orders`,
+		Example: `  reprise cluster freeze --timeout 5m && reprise backup --to /backups/orders --encrypt-to backup.pub`,
 		Args:    cobra.NoArgs,
 	}
 	t.Flags(cmd)
@@ -69,7 +69,7 @@ Never thaw a cluster whose work a restored one has taken over: both would do it.
 			return p.PrintJSON(map[string]bool{"frozen": false})
 		}
 		if before.Frozen || before.Freezing {
-			cli.Printf(p.Stdout, "The cluster is thawed.\nIf you have backed it up while it was frozen, make a new backup now. The old one needs \"reprise restore --thawed\".\n")
+			cli.Printf(p.Stdout, "The cluster is thawed.\nDo not restore a backup from this freeze with --still-frozen.\n")
 		} else {
 			cli.Printf(p.Stdout, "The cluster is not frozen.\n")
 		}

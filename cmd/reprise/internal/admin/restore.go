@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -25,12 +24,14 @@ func RestoreCommand(p *cli.Program) *cobra.Command {
 		Long: `Make a new cluster from a backup. The command fills the data directory of the first node.
 Then start that node, and let the others join it with empty directories.
 
-The new cluster continues from the moment of the backup. Activities that ran then, run
-again. What happened later is lost. The old cluster must not run any more, or its
-activities would run twice. With --paused, you can look at the new cluster while it runs nothing.
+The new cluster is paused: you can look at it, but it runs nothing. Stop the old cluster, or both
+would do the same work, and then run "reprise cluster resume".
 
-After "reprise cluster freeze", a backup has everything, and the new cluster repeats nothing.
-If the old cluster was thawed afterwards, or another one has run from this backup, add --thawed.
+It continues from the moment of the backup. Activities that ran then, run again. What happened
+later is lost, except for the requests that an outbox delivers again.
+
+After "reprise cluster freeze", a backup has everything. If the old cluster was never thawed, and
+no other has run from this backup, add --still-frozen. The new cluster then repeats nothing.
 
 With --partitions, the new cluster gets more or fewer partitions than the backup has.
 The data directory then needs room for a temporary second copy of the state.`,
@@ -41,12 +42,12 @@ The data directory then needs room for a temporary second copy of the state.`,
 	cli.OutputFlag(cmd, &output)
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "`place` with the backups: "+stores.Places)
-	f.StringVar(&id, "backup", "", "`ID` of the backup (default the newest; \"reprise backup list\" shows all)")
+	f.StringVar(&id, "backup", "", "`ID` of the backup, or of a cluster for its newest; required if the place has several clusters (default the newest)")
 	f.StringVar(&to.Name, "name", "", "`name` of the first node")
 	f.StringVar(&to.DataDir, "data-dir", "", "its data `directory`, which must be empty or not exist")
-	f.BoolVar(&to.Paused, "paused", false, "run no code and fire no timer until \"reprise cluster resume\", for example to rehearse")
+	f.BoolVar(&to.Resume, "resume", false, "let the new cluster run as soon as it starts; the old one must have stopped")
 	f.IntVar(&to.Partitions, "partitions", 0, "`number` of partitions of the new cluster (default as in the backup)")
-	f.BoolVar(&to.Thawed, "thawed", false, "the backup is of a frozen cluster, but work has gone on since")
+	f.BoolVar(&to.StillFrozen, "still-frozen", false, "the backup is of a frozen cluster, and no cluster has done its work since")
 	identities.flag(f)
 	// The environment cannot set these flags: a restore must do what its command line says.
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -85,7 +86,7 @@ type restoredJSON struct {
 
 func restore(ctx context.Context, p *cli.Program, store backup.Store, id string, to cluster.RestoreConfig, output string) error {
 	to.Logger = slog.New(slog.DiscardHandler) // the output says it
-	if !to.Paused {
+	if to.Resume {
 		cli.Printf(p.Stderr, "Make sure that the old cluster does not run any more: it would do the same work a second time.\n")
 	}
 	ctx = p.NoteRetries(ctx)
@@ -93,16 +94,10 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 	if err != nil {
 		return err
 	}
-	if id == "" {
-		noteOtherClusters(ctx, p, store, b)
+	if b.Frozen && !to.StillFrozen {
+		p.Note("the backup is of a frozen cluster; if no cluster has done its work since, restore again with --still-frozen, or waiting AtMostOnce activities fail and completion tokens are refused")
 	}
-	if made.Seamless {
-		p.Note("the backup is of a frozen cluster, so the new one continues exactly there; if any cluster has done its work since, restore again with --thawed, or AtMostOnce activities may run twice")
-	}
-	if b.Frozen && !made.Seamless && !to.Thawed {
-		p.Note("a later backup shows that the frozen cluster was thawed, so this restore is like one with --thawed")
-	}
-	if !made.Seamless {
+	if !to.StillFrozen {
 		p.Note("runs in other languages, and those that began below format level 8, get other idempotency keys if they now take another path; compare such runs with your services")
 	}
 	if !b.Frozen && made.Partitions != b.Partitions {
@@ -122,8 +117,8 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 	if made.Partitions != b.Partitions {
 		cli.Printf(p.Stdout, "The number of partitions is now %d; it was %d.\n", made.Partitions, b.Partitions)
 	}
-	if to.Paused {
-		cli.Printf(p.Stdout, "The cluster is paused: nothing runs until \"reprise cluster resume\".\n")
+	if !to.Resume {
+		cli.Printf(p.Stdout, "The cluster is paused. When the old one has stopped, let it run with \"reprise cluster resume\".\n")
 	}
 	return nil
 }
@@ -141,18 +136,5 @@ func showRestore(p *cli.Program) func(backup.Progress) {
 		}
 		percent := int(100 * now.Dealt / now.ToDeal)
 		bar.Show(percent, 100, fmt.Sprintf("%d %% of the rows are in their new partitions", percent))
-	}
-}
-
-// noteOtherClusters warns that the newest backup of a place may be the wrong one. That of a rehearsal has a new
-// time and old data.
-func noteOtherClusters(ctx context.Context, p *cli.Program, store backup.Store, newest backup.Backup) {
-	all, err := backup.List(ctx, store)
-	if err != nil {
-		p.Note("could not check whether the location has backups of other clusters: %v", err)
-	}
-	if i := slices.IndexFunc(all, func(b backup.Backup) bool { return b.Cluster != newest.Cluster }); i >= 0 {
-		p.Note(`this is a backup of cluster %s, but the location also has backup %s of cluster %s; make sure that it is the right one with "reprise backup list"`,
-			newest.Cluster, all[i].ID, all[i].Cluster)
 	}
 }

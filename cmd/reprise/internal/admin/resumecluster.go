@@ -13,8 +13,8 @@ func resumeClusterCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	cmd := &cobra.Command{
 		Use:   "resume",
-		Short: "Let a cluster run that was restored with --paused",
-		Long: `Let a cluster run that was restored with --paused. Its activities run, and its timers and
+		Short: "Let a restored cluster run",
+		Long: `Let a restored cluster run. Its activities run, and its timers and
 schedules fire, also those that have become due meanwhile. This cannot be undone.
 
 Make sure that the old cluster does not run any more: it would do the same work a second time.`,
@@ -45,6 +45,6 @@ Make sure that the old cluster does not run any more: it would do the same work 
 // printPause says that a cluster is paused.
 func printPause(p *cli.Program, d client.Cluster) {
 	if d.Paused {
-		cli.Printf(p.Stdout, "\nThe cluster is PAUSED: it was restored with --paused, and nothing runs until \"reprise cluster resume\".\n")
+		cli.Printf(p.Stdout, "\nThe cluster is PAUSED: it was restored from a backup, and nothing runs until \"reprise cluster resume\".\n")
 	}
 }

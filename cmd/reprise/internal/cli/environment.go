@@ -26,7 +26,7 @@ var (
 	// Without these, a change may reach other instances, or more.
 	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
-	encryptingFlags = []string{"encrypt-to", "encrypted-only", "payload-key"}
+	encryptingFlags = []string{"encrypt-to", "payload-key"}
 )
 
 // clientEnvironment sets the flags of a client command that are not on the command line from their variables,
@@ -48,8 +48,8 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 		case s.Value == "":
 		case name == "zone" && !isTimeZone(s.Value) && nodeVariable() != "":
 			Printf(notes, "reprise: %s=%s is no time zone; it counts as the zone of a node, and has no effect here\n", s.Name, shell.Quote(s.Value))
-		case name == "encrypt-to" && flags.Lookup("archive") != nil: // it is for backups, and would replace the keys of an archive
-			Printf(notes, "reprise: %s has no effect on archives; put --encrypt-to on the command line\n", s.Name)
+		case (name == "encrypt-to" || name == "plain") && flags.Lookup("archive") != nil: // it is for backups, and would replace the keys of an archive
+			Printf(notes, "reprise: %s has no effect on archives; put --%s on the command line\n", s.Name, name)
 		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
 		case name == "expect", name == "raise", name == "message-id", // the last would make all messages one
 			slices.Contains(stepFlags, name) && flags.Lookup("run-again") != nil:

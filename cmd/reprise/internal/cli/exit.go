@@ -60,6 +60,8 @@ func ExitCode(err error) int {
 		{backup.ErrEncrypted, ExitUsage},
 		{backup.ErrNotEmpty, ExitRefused},
 		{backup.ErrPlain, ExitRefused},
+		{backup.ErrNotFrozen, ExitRefused},
+		{backup.ErrAmbiguous, ExitUsage},
 		{backup.ErrDamaged, ExitStore},
 		{backup.ErrNewerVersion, ExitStore},
 		{backup.ErrStorage, ExitStore},

@@ -32,6 +32,9 @@ spec:
                 {{- range $backup.encryptTo }}
                 - --encrypt-to={{ . }}
                 {{- end }}
+                {{- if $backup.plain }}
+                - --plain
+                {{- end }}
                 {{- range $backup.args }}
                 - {{ quote . }}
                 {{- end }}

@@ -45,6 +45,9 @@
 {{- if and (or $v.backup.enabled $v.restore.enabled) (eq (empty $v.backup.to) (empty $v.backup.volumeClaim)) }}
   {{- fail "set either backup.to or backup.volumeClaim, as the location of the backups" }}
 {{- end }}
+{{- if and $v.backup.enabled (eq (empty $v.backup.encryptTo) (empty $v.backup.plain)) }}
+  {{- fail "set either backup.encryptTo to public keys of age, or backup.plain=true for backups that anybody with access to their location can read" }}
+{{- end }}
 {{- if and $v.monitoring.rules (not (fromYaml $v.monitoring.rules).groups) }}
   {{- fail "monitoring.rules wants the text of a file of rules: --set-file monitoring.rules=deploy/prometheus/alerts.yaml" }}
 {{- end }}

@@ -28,11 +28,11 @@ template:
           {{- with .Values.restore.partitions }}
           - --partitions={{ int . }}
           {{- end }}
-          {{- if .Values.restore.thawed }}
-          - --thawed
+          {{- if .Values.restore.stillFrozen }}
+          - --still-frozen
           {{- end }}
-          {{- if .Values.restore.paused }}
-          - --paused
+          {{- if .Values.restore.resume }}
+          - --resume
           {{- end }}
         volumeMounts:
           - {name: data, mountPath: /var/lib/reprise}

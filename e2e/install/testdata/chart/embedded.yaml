@@ -7,6 +7,7 @@ accessSecret: keys
 settings: {partitions: 3}
 backup:
   enabled: true
+  plain: true
   volumeClaim: backups
   tokenSecret: backup-token
   serviceAccountName: backup
