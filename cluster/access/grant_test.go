@@ -39,6 +39,8 @@ func TestOnlyItsSettingAdmitsSomebodyNew(t *testing.T) {
 			{"parts of scopes", never, idp.Token(claims{"scope": "ab b,a b\u00a0a"})},
 			{"a word of a group", never, idp.Token(claims{"groups": "no shop"})},
 			{"listed client", listed, idp.Token(claims{"groups": "shop", "aud": nil, "client_id": "robot"})},
+			{"listed client, empty audience", listed, idp.Token(claims{"groups": "shop", "aud": []string{}, "client_id": "robot"})},
+			{"other client, empty audience", never, idp.Token(claims{"groups": "shop", "aud": []string{}, "client_id": "console"})},
 			{"listed client with azp", listed, idp.Token(claims{"groups": "shop", "aud": nil, "client_id": "robot", "azp": "robot"})},
 			{"listed client without a grant", never, idp.Token(claims{"aud": nil, "client_id": "robot"})},
 			{"listed client, expired", never, idp.Token(claims{"groups": "shop", "aud": nil, "client_id": "robot", "exp": -time.Hour})},

@@ -87,7 +87,7 @@ func (s *session) refresh(ctx context.Context, r *rules) error {
 		return nil
 	}
 	fresh, err := i.console.Refresh(ctx, s.Tokens)
-	if err == nil {
+	if err == nil || fresh.Refresh != s.Tokens.Refresh {
 		s.Tokens, s.outdated = fresh, true
 	}
 	return err

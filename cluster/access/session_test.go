@@ -175,6 +175,22 @@ func TestWhichSessionsAreRefreshed(t *testing.T) {
 	})
 }
 
+// Each refresh token of the issuer works once, so the session must also keep one that came without an ID token.
+func TestRefreshWithoutAnIDToken(t *testing.T) {
+	withIssuer(t, func(t *testing.T, idp *oidctest.Issuer, cfg Config) {
+		node, b := nodeWith(t, cfg, "gossip"), browser{}
+		idp.SignsIn(claims{"groups": "shop", "exp": time.Now().Add(time.Minute).Unix()})
+		b.visit(t, node, b.toProvider(t, node, idp, ""), "", "Continue")
+		pass(time.Hour)
+		idp.SignsIn(inShop)
+		idp.Terse.Store(true)
+		idp.Mute.Store(true)
+		b.visit(t, node, "/read", "", "session has ended")
+		idp.Mute.Store(false)
+		b.visit(t, node, "/read", "", "hello corp:alice")
+	})
+}
+
 func TestFailedSignIns(t *testing.T) {
 	withIssuer(t, func(t *testing.T, idp *oidctest.Issuer, cfg Config) {
 		b, node := browser{}, nodeWith(t, cfg)

@@ -84,21 +84,27 @@ func (c Client) Finish(ctx context.Context, f Flow, answer url.Values) (Tokens, 
 	return tokens, err
 }
 
-// Refresh returns new tokens. Requests that come with the same old ones at about the same time share one
-// result, because some providers end a session whose refresh token is used twice.
+// Refresh returns the tokens that replace the old ones, also with an error: the refresh token may be new even then.
+// Requests that come with the same old ones at about the same time share one result, because some providers end a
+// session whose refresh token is used twice.
 func (c Client) Refresh(ctx context.Context, old Tokens) (Tokens, error) {
-	return c.Provider.requests.share("refresh "+old.ID+old.Refresh, func() (Tokens, error) {
+	fresh, err := c.Provider.requests.share("refresh "+old.ID+old.Refresh, func() (Tokens, error) {
 		ctx, config, err := c.config(context.WithoutCancel(ctx), "")
 		if err != nil {
 			return Tokens{}, err
 		}
-		got, err := config.TokenSource(ctx, &oauth2.Token{RefreshToken: old.Refresh}).Token()
+		got, next, err := Renew(ctx, config, old.Refresh)
 		if err != nil {
-			return Tokens{}, fmt.Errorf("refresh the token: %.300s", err)
+			return Tokens{Refresh: next}, fmt.Errorf("refresh the token: %.300s", err)
 		}
 		tokens, _, err := c.accept(ctx, got)
+		tokens.Refresh = next
 		return tokens, err
 	})()
+	if err != nil {
+		fresh = Tokens{ID: old.ID, Refresh: cmp.Or(fresh.Refresh, old.Refresh), Expiry: old.Expiry}
+	}
+	return fresh, err
 }
 
 // Revoke makes the refresh token useless, if the provider offers that (RFC 7009).
@@ -164,9 +170,9 @@ func (c Client) config(ctx context.Context, redirect string) (context.Context, *
 
 // accept verifies the ID token in an answer of the provider.
 func (c Client) accept(ctx context.Context, got *oauth2.Token) (Tokens, Claims, error) {
-	id, _ := got.Extra("id_token").(string)
+	id := IDTokenOf(got)
 	if id == "" {
-		return Tokens{}, nil, errors.New("the provider gave no ID token")
+		return Tokens{}, nil, ErrNoIDToken
 	}
 	if c.UserInfo {
 		id = WithAccessToken(id, got.AccessToken)

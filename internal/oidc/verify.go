@@ -63,7 +63,7 @@ func (p Proof) Holds() bool {
 }
 
 // Verify checks the algorithm, signature, issuer, audience and times of a token. It uses only the known keys.
-// A token without the claim aud passes only if its client_id is one of the clients.
+// A token whose claim aud is absent or empty passes only if its client_id is one of the clients.
 func (p *Provider) Verify(token string, audiences, clients []string) (Claims, Proof, error) {
 	token, access := cutAccessToken(token)
 	keys := p.published.Load()
@@ -77,7 +77,7 @@ func (p *Provider) Verify(token string, audiences, clients []string) (Claims, Pr
 		return nil, Proof{}, err
 	}
 	seconds, _ := times.Nbf.Float64() // 0 if there is none
-	byClient := claims["aud"] == nil && claims["client_id"] != nil
+	byClient := len(claims.Values("aud")) == 0 && claims["client_id"] != nil
 	switch start := time.Unix(int64(seconds), 0); {
 	case byClient && !claims.Has("client_id", clients...):
 		err = fmt.Errorf("the token has no audience, and clients-without-audience does not list its client_id %.200q", claims.First("client_id"))

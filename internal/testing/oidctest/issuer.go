@@ -37,6 +37,9 @@ type Issuer struct {
 	Asked   atomic.Int64 // requests to UserInfo
 	t       testing.TB
 
+	// Terse leaves the ID token out of a refresh that does not ask for the scope openid, and Mute out of each refresh.
+	Terse, Mute atomic.Bool
+
 	NextUserInfo atomic.Pointer[Page] // replaces one answer
 
 	mu     sync.Mutex            // guards the fields below
@@ -200,6 +203,9 @@ func (i *Issuer) redeem(r *http.Request) (status int, body map[string]any) {
 		refresh = ""
 	} else {
 		i.grants[refresh] = asked
+	}
+	if r.Form.Has("refresh_token") && (i.Mute.Load() || i.Terse.Load() && !strings.Contains(r.FormValue("scope"), "openid")) {
+		return http.StatusOK, map[string]any{"token_type": "Bearer", "access_token": "unused", "refresh_token": refresh}
 	}
 	id := i.sign(jose.ES256, i.keys[len(i.keys)-1], merge(Claims{"aud": asked.Get("client_id"), "nonce": asked.Get("nonce")}, i.people[asked.Get("sub")]))
 	return http.StatusOK, map[string]any{"token_type": "Bearer", "access_token": "unused", "id_token": id, "refresh_token": refresh}

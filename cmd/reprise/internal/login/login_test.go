@@ -104,6 +104,23 @@ func TestATokenServesToItsEndWhileTheProviderIsDown(t *testing.T) {
 	})
 }
 
+func TestRefreshWithoutAnIDToken(t *testing.T) {
+	issuer, s := signedIn(t)
+	s.RefreshAt, s.Expires, s.Scopes = time.Time{}, time.Time{}, []string{"openid"}
+	check(t, s.Save(t.Context()))
+	source, err := Find(s.Addresses, true)
+	check(t, err)
+	issuer.Terse.Store(true)
+	issuer.Mute.Store(true)
+	if _, err := source(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "no ID token") {
+		t.Errorf("while the provider sends none: %v", err)
+	}
+	issuer.Mute.Store(false)
+	if token, err := source(t.Context(), ""); err != nil || token == s.IDToken {
+		t.Errorf("no new token from a provider that must be asked for it: %v", err)
+	}
+}
+
 func TestSignInsThatFail(t *testing.T) {
 	issuer, s := signedIn(t)
 	fails := func(want string, browse func(string)) {

@@ -63,9 +63,9 @@ func (s *Session) discover(ctx context.Context) (context.Context, *provider, err
 // take checks and keeps the answer of the provider.
 func (s *Session) take(ctx context.Context, p *provider, tokens *oauth2.Token, nonce string) error {
 	s.RefreshToken = tokens.RefreshToken // whatever follows, the old one may be used up
-	text, _ := tokens.Extra("id_token").(string)
+	text := oidc.IDTokenOf(tokens)
 	if text == "" {
-		return errors.New("the provider sent no ID token")
+		return oidc.ErrNoIDToken
 	}
 	var claims struct {
 		Email string `json:"email"`
@@ -107,8 +107,8 @@ func (s *Session) refresh(ctx context.Context) error {
 	}
 	// A refresh token may work only once. So its successor must be stored, also if the call has given up.
 	ctx = context.WithoutCancel(ctx)
-	tokens, err := p.config.TokenSource(ctx, &oauth2.Token{RefreshToken: s.RefreshToken}).Token()
-	if err != nil {
+	var tokens *oauth2.Token
+	if tokens, s.RefreshToken, err = oidc.Renew(ctx, &p.config, s.RefreshToken); err != nil {
 		return err
 	}
 	return s.take(ctx, p, tokens, "")
