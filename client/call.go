@@ -63,7 +63,7 @@ type phrase struct {
 	args   []any
 }
 
-func (p phrase) String() string { return fmt.Sprintf(p.format, p.args...) }
+func (p phrase) String() string { return wiretext.Brief(fmt.Sprintf(p.format, p.args...)) }
 
 // withPayloadName gives a *[reprise.PayloadError] the name of its value. Calls that succeed need not format that.
 func withPayloadName(err error, format string, args ...any) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -79,7 +80,7 @@ type problem struct {
 // failure returns the answer for an error.
 func failure(err error) answer {
 	status, reason := classify(err)
-	a := answer{status: status, reason: reason, body: problem{err.Error(), reason}}
+	a := answer{status: status, reason: reason, body: problem{wiretext.Brief(err.Error()), reason}}
 	switch status {
 	case http.StatusUnauthorized:
 		a.headers = map[string]string{"WWW-Authenticate": "Bearer"}

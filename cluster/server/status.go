@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/oidc"
+	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -114,17 +115,18 @@ func toStatus(ctx context.Context, log *slog.Logger, method string, err error) (
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
 		err = cause // the server stops, or the caller has lost the right; otherwise it is the same
 	}
+	text := wiretext.Brief(err.Error())
 	var badID *history.InvalidIDError
 	if errors.As(err, &badID) {
-		return trailerOf("invalid", nil), status.Error(codes.InvalidArgument, err.Error())
+		return trailerOf("invalid", nil), status.Error(codes.InvalidArgument, text)
 	}
 	for _, s := range statuses {
 		if errors.Is(err, s.err) {
-			return trailerOf(s.reason, err), status.Error(s.code, err.Error())
+			return trailerOf(s.reason, err), status.Error(s.code, text)
 		}
 	}
-	log.Error("request failed", "method", method, "error", err)
-	return nil, status.Error(codes.Internal, err.Error())
+	log.Error("request failed", "method", method, "error", text)
+	return nil, status.Error(codes.Internal, text)
 }
 
 // askToWaitAgain returns the status for a call that has failed. If the token of its wait has expired, the .NET SDK gets
