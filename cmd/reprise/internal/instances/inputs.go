@@ -15,9 +15,6 @@ import (
 	"github.com/reprise-run/reprise/internal/userfile"
 )
 
-// maxPipedBytes is how much --inputs takes from a pipe. It is kept in memory, because all is checked first.
-const maxPipedBytes = 512 << 20
-
 // maxItemBytes is the limit for an item of an array with its indentation.
 const maxItemBytes = 4 * history.MaxPayloadBytes
 
@@ -25,7 +22,8 @@ const maxItemBytes = 4 * history.MaxPayloadBytes
 // several times, also if it was a pipe.
 type inputs struct {
 	name  string            // for people
-	raw   *io.SectionReader // the bytes that were there at the beginning
+	raw   *io.SectionReader // the bytes that a regular file had at the beginning
+	pipe  *keptPipe         // in place of raw
 	file  *os.File          // nil: standard input
 	array bool
 }
@@ -39,7 +37,7 @@ func openInputs(name string, stdin io.Reader) (_ *inputs, err error) {
 		}
 		in.name, from = name, in.file
 	}
-	if in.raw, err = rereadable(from); err != nil {
+	if err = in.keep(from); err != nil {
 		in.close()
 		return nil, cli.Usage("--inputs: %s: %w", in.name, err)
 	}
@@ -58,22 +56,23 @@ func openInputs(name string, stdin io.Reader) (_ *inputs, err error) {
 	return in, nil
 }
 
-// rereadable returns the rest of a regular file in place, and reads everything else into memory.
-func rereadable(r io.Reader) (*io.SectionReader, error) {
+// keep leaves the rest of a regular file in place, and treats everything else as a pipe.
+func (in *inputs) keep(r io.Reader) (err error) {
 	if f, ok := r.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 			at, err := f.Seek(0, io.SeekCurrent)
-			return io.NewSectionReader(f, at, max(info.Size()-at, 0)), err
+			in.raw = io.NewSectionReader(f, at, max(info.Size()-at, 0))
+			return err
 		}
 	}
-	data, err := io.ReadAll(io.LimitReader(r, maxPipedBytes+1))
-	if len(data) > maxPipedBytes {
-		return nil, fmt.Errorf("a pipe can give at most %d MiB; write the inputs to a file, which can have any size", maxPipedBytes>>20)
-	}
-	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), err
+	in.pipe, err = keepPipe(r)
+	return err
 }
 
 func (in *inputs) close() {
+	if in.pipe != nil {
+		in.pipe.close()
+	}
 	if in.file != nil {
 		_ = in.file.Close() // it was only read
 	}
@@ -81,6 +80,9 @@ func (in *inputs) close() {
 
 // text returns the text from its beginning.
 func (in *inputs) text() io.Reader {
+	if in.pipe != nil {
+		return userfile.NewReader(in.pipe.fromStart())
+	}
 	return userfile.NewReader(io.NewSectionReader(in.raw, 0, in.raw.Size()))
 }
 
@@ -169,7 +171,7 @@ func (in *inputs) eachItem(fn func(number int, input []byte) error) error {
 		}
 	}
 	switch _, encoding := errors.AsType[*userfile.EncodingError](err); {
-	case encoding:
+	case encoding, in.pipe != nil && in.pipe.err != nil && in.pipe.err != io.EOF && errors.Is(err, in.pipe.err):
 		return cli.Usage("%s: %w", in.name, err)
 	case text.N == 0:
 		return in.tooLarge(number)
