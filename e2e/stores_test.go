@@ -115,7 +115,7 @@ func TestObjectStorage(t *testing.T) {
 
 	c.run(t, "hub", "set", "--archive", "ftp://box").want(t, 5, "", "azblob://CONTAINER")
 	for _, hub := range hubs {
-		succeeds(c.run(t, "hub", "set", hub, "--archive", hub+"://box/archive", "--retain-completed", "1s"))
+		succeeds(c.run(t, "hub", "set", hub, "--archive", hub+"://box/archive", "--retain-completed", "1s", "--yes"))
 		c.run(t, "hub", "read-archive", hub+"://box/nothing").want(t, 2, "", "no files of an archive")
 		c.run(t, "hub", "read-archive", hub+"://other").want(t, 7, "", "create")
 	}

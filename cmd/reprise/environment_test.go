@@ -61,7 +61,7 @@ func TestVariablesOfClientCommands(t *testing.T) {
 		{"STATUS=,", "purge --name split", cli.ExitUsage, "", "REPRISE_STATUS"},
 		{"TASK_HUB=", purge, cli.ExitUsage, "", "REPRISE_TASK_HUB is empty"},
 		{"DRY_RUN=", purge, cli.ExitUsage, "", "REPRISE_DRY_RUN is empty"},
-		{"PORT=tcp://10.0.0.1:4001 SERVICE_HOST=10.0.0.1 HTTP_PORT=tcp://10.0.0.2:80 NAME=other", purge, cli.ExitOK, "", "REPRISE_NAME=other filters"},
+		{"PORT=tcp://10.0.0.1:4001 SERVICE_HOST=10.0.0.1 HTTP_PORT=tcp://10.0.0.2:80 NAME=other", purge + " --yes", cli.ExitOK, "", "REPRISE_NAME=other filters"},
 	} {
 		t.Run(c.variables+" "+c.args, func(t *testing.T) {
 			setVariables(t, c.variables)

@@ -169,11 +169,11 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
 	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
-	s.says(cli.ExitEnded, "rewind --failure ship --from nothing", "apology1: the instance cannot be rewound", "steps to decide in apology1", "!apology1 was refused")
-	s.says(cli.ExitDecision, "rewind --failure ship", "2 of them are parked", "--waits-for decision", "--changed-after")
-	s.says(cli.ExitOK, "rewind --failure stock", "Done 1", "!parked")
+	s.says(cli.ExitEnded, "rewind --failure ship --from nothing --yes", "apology1: the instance cannot be rewound", "steps to decide in apology1", "!apology1 was refused")
+	s.says(cli.ExitDecision, "rewind --failure ship --yes", "2 of them are parked", "--waits-for decision", "--changed-after")
+	s.says(cli.ExitOK, "rewind --failure stock --yes", "Done 1", "!parked")
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --dry-run", "!--ignore mail")
-	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --ignore mial", "rewind --ignore mail", `"mial" names no step`, `!"mail" names`)
+	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --ignore mial --yes", "rewind --ignore mail", `"mial" names no step`, `!"mail" names`)
 	s.hasDone("ship ship")
 }
 
@@ -243,7 +243,7 @@ func TestForkFollowsTheVariableOfDryRuns(t *testing.T) {
 func TestBulkRewindSaysWhatItLeavesToParents(t *testing.T) {
 	s := newOutage(t)
 	s.fail("own-parent1")
-	s.says(cli.ExitOK, "rewind --name order", "left to their parents", "reprise list --status failed --name order")
+	s.says(cli.ExitOK, "rewind --name order --yes", "left to their parents", "reprise list --status failed --name order")
 }
 
 func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
@@ -251,9 +251,9 @@ func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
 	s.fail("refunds1", "passes1")
 	s.says(cli.ExitOK, "why deep", "reprise why refunds1", "reprise rewind deep --run-again order")
 	s.says(cli.ExitRefused, "rewind deep --allow-repeats", "gone on without it", "reprise why refunds1")
-	s.says(cli.ExitEnded, "rewind --id-prefix deep", "deep: ", "gone on without it", "!deep was refused")
+	s.says(cli.ExitEnded, "rewind --id-prefix deep --yes", "deep: ", "gone on without it", "!deep was refused")
 	s.says(cli.ExitRefused, "rewind deep --dry-run")
-	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level", "1 of them is parked")
+	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level --yes", "1 of them is parked")
 	s.says(cli.ExitRefused, "rewind deep", "has not ended")
 	s.says(cli.ExitOK, "terminate refunds1")
 	s.says(cli.ExitEnded, "wait refunds1")
@@ -270,7 +270,7 @@ func TestBulkRewindLeavesAReplacedChildFailed(t *testing.T) {
 	s := newOutage(t)
 	s.fail("fallback1")
 	s.says(cli.ExitOK, "rewind --name order --dry-run", "1 of them would be left", "!refused")
-	s.says(cli.ExitOK, "rewind --name order", "Done 1", "left to their parents")
+	s.says(cli.ExitOK, "rewind --name order --yes", "Done 1", "left to their parents")
 	s.says(cli.ExitRefused, "rewind first", "reprise why fallback1")
 	s.hasDone("ship")
 }

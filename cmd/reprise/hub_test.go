@@ -84,8 +84,8 @@ func TestHubCommands(t *testing.T) {
 		code int
 		want string // parts of what it prints
 	}{
-		{"hub set --others --retain-completed 7d", cli.ExitOK, "(all others) 0 0 0 bytes 7d forever"},
-		{"hub set orders --retain-failed 36h --open-instances 50", cli.ExitOK, "orders 3 4 5.6 MB 7d 36h0m0s forever forever open-instances=50"},
+		{"hub set --others --retain-completed 7d --yes", cli.ExitOK, "(all others) 0 0 0 bytes 7d forever"},
+		{"hub set orders --retain-failed 36h --open-instances 50 --yes", cli.ExitOK, "orders 3 4 5.6 MB 7d 36h0m0s forever forever open-instances=50"},
 		{"hub set --task-hub orders --retain-completed forever", cli.ExitOK, "orders 3 4 5.6 MB forever 36h0m0s forever forever open-instances=50"},
 		{"hub show orders -o json", cli.ExitOK, `"retainFailed": "36h0m0s",`},
 		{"hub set orders --stored-bytes 1.5GiB --concurrent-activities 20", cli.ExitOK, "open-instances=50 stored-bytes=1536MiB concurrent-activities=20"},
@@ -97,13 +97,13 @@ func TestHubCommands(t *testing.T) {
 		{"hub set orders --stored-bytes much", cli.ExitUsage, "want a size such as 500MB or 10GiB"},
 		{"hub set orders --stored-bytes -1GB", cli.ExitUsage, "want a size such as 500MB or 10GiB"},
 		{"hub list", cli.ExitOK, "(all others) 0 0 0 bytes 7d forever forever forever - - orders 3 4 5.6 MB forever"},
-		{"hub set orders --inherit", cli.ExitOK, "orders 3 4 5.6 MB 7d forever"},
+		{"hub set orders --inherit --yes", cli.ExitOK, "orders 3 4 5.6 MB 7d forever"},
 		{"hub set orders", cli.ExitUsage, "name at least one setting"},
 		{"hub set orders --inherit --retain-failed 3d", cli.ExitUsage, "cannot be combined with --retain-failed"},
 		{"hub set orders --others --retain-failed 3d", cli.ExitUsage, "--others stands alone"},
 		{"hub set orders --retain-failed 0", cli.ExitUsage, "want a time such as 36h or 30d, or forever"},
 		{"hub show a/b/\x01", cli.ExitUsage, "task hub"},
-		{"hub delete orders", cli.ExitUsage, "has 3 orchestrations that run and 4 that have ended; add --yes"},
+		{"hub delete orders", cli.ExitRefused, "3 orchestrations that run, 4 that have ended, and all entities; nothing was changed, add --yes"},
 		{"hub delete orders --yes", cli.ExitOK, "Task hub orders is deleted."},
 	} {
 		got := try(t, "", strings.Split(c.args, " ")...)

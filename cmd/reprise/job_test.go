@@ -36,7 +36,7 @@ func TestShowJob(t *testing.T) {
 // 100 %.
 func TestPurgeManySaysWhat(t *testing.T) {
 	serve(t)
-	got := try(t, "", "purge", "--name", "boat")
+	got := try(t, "", "purge", "--name", "boat", "--yes")
 	if got.code != 0 || !strings.Contains(got.stderr, "purge 3 orchestrations: 2 Completed, 1 Failed\n") || !strings.HasSuffix(got.stderr, "100 %  3 of 3\n") {
 		t.Errorf("%+v", got)
 	}

@@ -22,7 +22,7 @@ func (b *backend) StartJob(_ context.Context, r cluster.JobRequest) (int64, erro
 func TestExpect(t *testing.T) {
 	serve(t)
 	for args, want := range map[string]string{
-		"":           "expected 0, confirmed false",
+		"":           "would terminate 7 orchestrations",
 		"--yes":      "expected 0, confirmed true",
 		"--expect=7": "expected 7, confirmed false",
 		"--expect=0": "expected -1, confirmed false",

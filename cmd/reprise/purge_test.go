@@ -60,7 +60,7 @@ func TestPurgeDoesNotArchive(t *testing.T) {
 		t.Errorf("without an archive: %+v", got)
 	}
 	try(t, "", "hub", "set", "default", "--archive", "/mnt/a")
-	for _, args := range []string{"purge i", "purge --name boat --dry-run", "purge --name boat"} {
+	for _, args := range []string{"purge i", "purge --name boat --dry-run", "purge --name boat --yes"} {
 		if got := try(t, "", strings.Fields(args)...); got.code != 0 || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: %+v", args, got)
 		}

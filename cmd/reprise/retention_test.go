@@ -37,15 +37,16 @@ func TestShorterRetentionAsks(t *testing.T) {
 		{"patio --retain-entities 30d", "n\n", cli.ExitRefused, "idle for 30 days", "bar", "forever"},
 		{"patio --retain-entities 30d", "y\n", cli.ExitOK, question, "bar", "forever"},
 		{"patio --retain-entities 60d", "n\n", cli.ExitOK, "", question, "forever"},
-		{"patio --retain-terminated 30d", "n\n", cli.ExitOK, "stay for 30 days", question, "30d"},
-		{"patio --retain-failed 1m", "n\n", cli.ExitOK, "failed orchestrations stay for 1 minute\n", question, "30d"},
+		{"patio --retain-terminated 30d", "y\n", cli.ExitOK, "stay for 30 days", "purges", "30d"},
+		{"patio --retain-failed 1m", "y\n", cli.ExitOK, "failed orchestrations stay for 1 minute\n", "purges", "30d"},
 		{"patio --retain-terminated 20m", "y\n", cli.ExitOK, question, "bar", "20m0s"},
 		{"patio --retain-terminated 30m", "n\n", cli.ExitOK, "stay for 30 minutes", question, "30m0s"},
 		{"patio --retain-terminated 25m --yes", "n\n", cli.ExitOK, soon, question, "25m0s"},
-		{"patio --retain-terminated 15m", "", cli.ExitOK, soon, question, "15m0s"},
+		{"patio --retain-terminated 15m", "", cli.ExitRefused, "add --yes", question, "25m0s"},
+		{"patio --retain-terminated 15m --yes", "", cli.ExitOK, soon, question, "15m0s"},
 		{"--others --retain-terminated 10m", "y\n", cli.ExitOK, `"bar", this purges`, "patio", "15m0s"},
 		{"patio --inherit", "n\n", cli.ExitRefused, soon, "bar", "15m0s"},
-		{"patio --inherit", "", cli.ExitOK, "terminated orchestrations stay for 10 minutes", question, "10m0s"},
+		{"patio --inherit --yes", "", cli.ExitOK, "terminated orchestrations stay for 10 minutes", question, "10m0s"},
 	} {
 		cli.IsTerminal = func(any) bool { return c.answer != "" }
 		got := try(t, c.answer, strings.Fields("hub set "+c.args)...)
@@ -130,7 +131,7 @@ func TestDryRunsKnowStepsToCheck(t *testing.T) {
 			t.Errorf("checked until %s: got %q, want %q", c[0], got, c[1])
 		}
 	}
-	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order"} {
+	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order --yes"} {
 		got := exits(t, cli.ExitOK, "purge "+args)
 		if strings.Contains(got, "1 of them have steps to check, which a purge forgets") == strings.Contains(args, "free") {
 			t.Errorf("%s: got %q", args, got)

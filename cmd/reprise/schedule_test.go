@@ -231,8 +231,9 @@ func TestDaysOfSchedule(t *testing.T) {
 		runs bool
 	}{
 		{"2026-12-01 2026-12-07 --dry-run", cli.ExitOK, "times 21", false},
-		{"2026-12-01 2026-12-07 --again", cli.ExitOK, "21 times to run from Tue 2026-12-01 00:00 CET to Mon 2026-12-07 23:59:59 CET", true},
-		{"2026-01-01 2026-12-07", cli.ExitUsage, "repeat the command with --yes", false},
+		{"2026-12-01 2026-12-07 --again", cli.ExitRefused, "add --yes", false},
+		{"2026-12-01 2026-12-07 --again --yes", cli.ExitOK, "21 times to run from Tue 2026-12-01 00:00 CET to Mon 2026-12-07 23:59:59 CET", true},
+		{"2026-01-01 2026-12-07", cli.ExitRefused, "add --yes", false},
 		{"2026-01-01 2026-12-07 --yes", cli.ExitOK, "times 1023", true},
 		{"2026-12-07 2026-12-01", cli.ExitUsage, "ends before it begins", false},
 		{"yesterday", cli.ExitUsage, "use a day such as 2026-12-24", false},

@@ -67,7 +67,8 @@ func hubShowCommand(p *cli.Program) *cobra.Command {
 
 func hubSetCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var others, inherit, yes, dryRun bool
+	var others, inherit, dryRun bool
+	var consent cli.Confirmation
 	var s history.HubSettings
 	var encryptTo []string
 	cmd := &cobra.Command{
@@ -81,7 +82,8 @@ is over, the cluster purges them, with their histories. With --archive, it write
 Each node needs that directory, or the variables for that storage, and "reprise purge" writes nothing there.
 
 A shorter retention also applies to orchestrations that have ended already. The command says how
-many it purges. On a terminal, it asks before it does that. The unit m means minutes, not months.
+many it purges. It asks before a task hub that is not empty keeps less, and a script needs --yes.
+The unit m means minutes, not months.
 
 Limits apply to the whole cluster. Beyond one, clients cannot start orchestrations, and activities
 wait. What runs goes on.`,
@@ -93,7 +95,7 @@ wait. What runs goes on.`,
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&others, "others", false, "change the settings of all task hubs that have none of their own")
 	cmd.Flags().BoolVar(&inherit, "inherit", false, "drop the settings of the task hub: from now on, it has those of all others")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations or entities")
+	consent.Flag(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
 	f := settingFlags(&s, &encryptTo)
 	cmd.Flags().AddFlagSet(f)
@@ -123,12 +125,15 @@ wait. What runs goes on.`,
 		for _, flag := range changed {
 			change.fields = append(change.fields, history.HubField(strings.ReplaceAll(flag.Name, "-", "_")))
 		}
-		if err := confirmRetention(ctx, p, c, change, attended(p) && !yes && !dryRun); err != nil {
+		if err := noteRetention(ctx, p, c, change); err != nil {
 			return err
 		}
 		if dryRun {
 			p.Note("nothing was changed")
 			return nil
+		}
+		if err := change.confirm(ctx, p, c, consent); err != nil {
+			return err
 		}
 		if err := c.SetTaskHub(ctx, change.name, change.settings, change.fields...); err != nil {
 			return err

@@ -17,7 +17,7 @@ const deletionLook = 500 * time.Millisecond
 
 func hubDeleteCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var yes bool
+	var consent cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "End and delete everything in a task hub",
@@ -29,14 +29,14 @@ for entities, or are scheduled, do not run any more.`,
 		Args: cobra.ExactArgs(1),
 	}
 	t.Flags(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "delete it; without this, the command only says what there is")
+	consent.Flag(cmd)
 	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, _ []string) error {
 		hub, err := c.TaskHub(ctx)
 		if err != nil {
 			return err
 		}
-		if !yes {
-			return cli.Usage("task hub %s has %d orchestrations that run and %d that have ended; add --yes to delete all of them, and all entities", hub.Name, hub.Open, hub.Ended)
+		if err := consent.Ask(ctx, p, "delete task hub %s, with %d orchestrations that run, %d that have ended, and all entities", hub.Name, hub.Open, hub.Ended); err != nil {
+			return err
 		}
 		if err := c.DeleteTaskHub(ctx, hub.Name); err != nil {
 			return err

@@ -1,11 +1,8 @@
 package admin
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -35,9 +32,64 @@ func (c hubChange) affects(hub client.TaskHub) bool {
 	return hub.Name == c.name || c.name == "" && !hub.Own
 }
 
-// confirmRetention says for how long orchestrations will stay, and how many that purges. If ask is set, a
-// person must agree to that. Otherwise nothing here keeps the change from being made.
-func confirmRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange, ask bool) error {
+// next returns the settings that a task hub gets. others are those of all task hubs without their own.
+func (c hubChange) next(hub client.TaskHub, others history.HubSettings) (history.HubSettings, error) {
+	if c.settings == nil {
+		return others, nil
+	}
+	return hub.Settings.With(*c.settings, c.fields...)
+}
+
+// confirm asks if the change lets a task hub that is not empty keep less.
+func (c hubChange) confirm(ctx context.Context, p *cli.Program, to *client.Client, consent cli.Confirmation) error {
+	if consent.Yes {
+		return nil
+	}
+	hubs, err := to.TaskHubs(ctx)
+	if err != nil || len(hubs) == 0 {
+		return err
+	}
+	var losses []string
+	for _, hub := range hubs[1:] {
+		if !c.affects(hub) || hub.Open+hub.Ended+hub.Bytes == 0 {
+			continue
+		}
+		next, err := c.next(hub, hubs[0].Settings)
+		if err != nil {
+			return err
+		}
+		losses = append(losses, lossesOf(hub.Settings, next)...)
+	}
+	if slices.Sort(losses); len(losses) == 0 {
+		return nil
+	}
+	return consent.Ask(ctx, p, "%s", strings.Join(slices.Compact(losses), ", and "))
+}
+
+// lossesOf says in which ways the next settings keep less.
+func lossesOf(before, next history.HubSettings) (all []string) {
+	for _, r := range retained {
+		if shorter(next.Retain.Of(r.status), before.Retain.Of(r.status)) {
+			all = append(all, "keep "+strings.ToLower(r.status.String())+" orchestrations for a shorter time")
+		}
+	}
+	if shorter(next.Retain.Entities, before.Retain.Entities) {
+		all = append(all, "keep idle entities for a shorter time")
+	}
+	if next.KeepExecutions < before.KeepExecutions {
+		all = append(all, "keep fewer earlier executions")
+	}
+	if next.Archive == "" && before.Archive != "" {
+		all = append(all, "let retention purge without an archive")
+	}
+	return all
+}
+
+// shorter compares two times of retention, for which 0 is forever.
+func shorter(stay, than time.Duration) bool { return stay != 0 && (than == 0 || stay < than) }
+
+// noteRetention says for how long orchestrations will stay, and how many that purges.
+func noteRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange) error {
 	retains := change.settings == nil || slices.Contains(change.fields, history.HubRetainEntities)
 	for _, r := range retained {
 		for _, field := range change.fields {
@@ -50,73 +102,66 @@ func confirmRetention(ctx context.Context, p *cli.Program, c *client.Client, cha
 	if !retains {
 		return nil
 	}
-	purges, err := notePurges(ctx, p, c, change)
-	if err != nil {
+	if err := notePurges(ctx, p, c, change); err != nil {
 		if ctx.Err() != nil {
 			return err
 		}
 		p.Note("it is not known how many orchestrations this purges: %v", err)
 	}
-	if !ask || !purges && err == nil {
-		return nil
-	}
-	return askToGoOn(ctx, p, "Change the retention?")
+	return nil
 }
 
 func noteStay(p *cli.Program, status history.Status, keep history.Retention) {
 	p.Note("%s orchestrations stay %s", strings.ToLower(status.String()), stayInWords(keep.Of(status)))
 }
 
-// notePurges says what each time that gets shorter purges. It reports whether there is anything.
-func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hubChange) (purges bool, err error) {
+// notePurges says what each time that gets shorter purges.
+func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hubChange) error {
 	hubs, err := c.TaskHubs(ctx)
 	if err != nil || len(hubs) == 0 {
-		return false, err
+		return err
 	}
 	if change.settings == nil {
 		for _, r := range retained {
 			noteStay(p, r.status, hubs[0].Settings.Retain)
 		}
 	}
-	purges = noteExpiry(ctx, p, c, hubs, change)
+	noteExpiry(ctx, p, c, hubs, change)
 	for _, hub := range hubs[1:] {
 		if hub.Ended == 0 || !change.affects(hub) {
 			continue
 		}
-		next := hubs[0].Settings
-		if change.settings != nil {
-			if next, err = hub.Settings.With(*change.settings, change.fields...); err != nil {
-				return purges, err
-			}
+		next, err := change.next(hub, hubs[0].Settings)
+		if err != nil {
+			return err
 		}
 		for _, r := range retained {
-			before, stay := hub.Settings.Retain.Of(r.status), next.Retain.Of(r.status)
-			if stay == 0 || before != 0 && before <= stay {
+			stay := next.Retain.Of(r.status)
+			if !shorter(stay, hub.Settings.Retain.Of(r.status)) {
 				continue
 			}
 			due, soon, err := countDue(ctx, c.InTaskHub(hub.Name), r.status, stay)
 			if err != nil {
-				return purges, err
+				return err
 			}
 			if due+soon > 0 {
-				purges = true
 				p.Note("in task hub %q, this purges %d %s orchestrations now, and %d more within an hour; %s",
 					hub.Name, due, strings.ToLower(r.status.String()), soon, fateOfPurged(next.Archive))
 			}
 		}
 	}
-	return purges, nil
+	return nil
 }
 
-// noteExpiry says if idle entities will stay for a shorter time, and reports that.
-func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []client.TaskHub, change hubChange) bool {
+// noteExpiry says if idle entities will stay for a shorter time.
+func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []client.TaskHub, change hubChange) {
 	own := max(slices.IndexFunc(hubs, func(h client.TaskHub) bool { return h.Name == change.name }), 0)
 	before, stay := hubs[own].Settings.Retain.Entities, hubs[0].Settings.Retain.Entities
 	if change.settings != nil {
 		stay = change.settings.Retain.Entities
 	}
-	if stay == 0 || before != 0 && before <= stay {
-		return false
+	if !shorter(stay, before) {
+		return
 	}
 	p.Note("this deletes each entity that has been idle %s, also those that exist now; %s", stayInWords(stay), fateOfPurged(""))
 	// No index has entities by time, so a count reads them all. It must leave time for the change.
@@ -137,7 +182,6 @@ func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []cl
 		}
 		p.Note("in task hub %q, this deletes up to %d entities now, and %d more within an hour", hub.Name, due, soon)
 	}
-	return true
 }
 
 // countIdle is [countDue] for entities. It also counts those that stay for a failed signal or a scheduled
@@ -216,30 +260,4 @@ func stayInWords(d time.Duration) string {
 		d %= unit.size
 	}
 	return words
-}
-
-// attended reports whether a person can read a question and answer it.
-func attended(p *cli.Program) bool { return cli.IsTerminal(p.Stdin) && cli.ShowsOnTerminal(p.Stderr) }
-
-// askToGoOn returns nil if the person answers yes.
-func askToGoOn(ctx context.Context, p *cli.Program, question string) error {
-	cli.Printf(p.Stderr, "%s [y/N] ", question)
-	answered := make(chan error, 1)
-	go func() { // nothing can interrupt the read, so after Ctrl-C it ends with the process
-		line, err := bufio.NewReader(p.Stdin).ReadString('\n')
-		switch word := strings.ToLower(strings.TrimSpace(line)); {
-		case err != nil && !errors.Is(err, io.EOF):
-			answered <- fmt.Errorf("read the answer: %w", err)
-		case word == "y", word == "yes":
-			answered <- nil
-		default:
-			answered <- &cli.AnswerError{Text: "nothing was changed; --yes makes the change without a question"}
-		}
-	}()
-	select {
-	case err := <-answered:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

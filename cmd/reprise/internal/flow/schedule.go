@@ -199,12 +199,13 @@ const maxUnconfirmedTimes = 100
 
 func scheduleBackfillCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var again, yes, dryRun bool
+	var again, dryRun bool
+	var consent cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "backfill NAME FROM [TO]",
 		Short: "Run a schedule for past times that have not run",
 		Long: `Run a schedule for the times from FROM to TO that have not run, one after the other. Without
-TO, up to now. More than 100 times need --yes.
+TO, up to now. It asks before more than 100 times, and with --again; a script needs --yes.
 
 A time is a day (2026-12-24), which belongs to the range as a whole, a day and a time in the zone of
 the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
@@ -220,7 +221,7 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&again, "again", false, "also run times that have run before")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say how many times would run")
-	cmd.Flags().BoolVar(&yes, "yes", false, "run any number of times")
+	consent.Flag(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		name := args[0]
 		v, err := c.Schedules().Get(ctx, name)
@@ -254,8 +255,10 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 			return err
 		}
 		p.Note("%s from %s to %s", timesText(times), momentIn(from, zone), momentIn(to, zone))
-		if times > maxUnconfirmedTimes && !yes && !dryRun {
-			return cli.Usage("these are more than %d; repeat the command with --yes to run them all", maxUnconfirmedTimes)
+		if !dryRun && (times > maxUnconfirmedTimes || times > 0 && again) {
+			if err := consent.Ask(ctx, p, "run schedule %q for these times", name); err != nil {
+				return err
+			}
 		}
 		if times > 0 && !dryRun {
 			times, err = c.Schedules().Backfill(ctx, name, from, to, options...)

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/chans"
 )
@@ -18,9 +19,10 @@ import (
 // many are the flags of commands that change one orchestration, or all that fit a filter.
 type many struct {
 	filterFlags
-	dryRun, yes bool
-	expect      int
-	expects     bool // also if expect is 0
+	consent cli.Confirmation
+	dryRun  bool
+	expect  int
+	expects bool // also if expect is 0
 	// watchJob is called before a job. Its result reports what has become of the orchestrations. It may be nil.
 	watchJob func(context.Context, client.Filter) func(client.Job) error
 }
@@ -34,13 +36,14 @@ nothing, --dry-run says why (exit code 5).` + filtersHelp
 const filtersHelp = `
 
 With filters instead of an ID, the command changes all orchestrations that fit them and were
-created before the command. --dry-run shows them first. More than 100 need --yes, or their exact number
-with --expect. The work goes on in the cluster if you press Ctrl-C; see "reprise job".`
+created before the command. --dry-run shows them first. It asks before it deletes, ends or repeats any, and
+before it changes more than 100. A script gives --yes, or their exact number with --expect. The work goes on in
+the cluster if you press Ctrl-C; see "reprise job".`
 
 func (m *many) flags(cmd *cobra.Command) {
 	m.filterFlags.flags(cmd)
 	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "only show what would happen")
-	cmd.Flags().BoolVar(&m.yes, "yes", false, "with filters: change any number of orchestrations")
+	m.consent.Flag(cmd)
 	cmd.Flags().IntVar(&m.expect, "expect", 0, "with filters: change exactly `N` orchestrations, or none")
 	cmd.Long += manyHelp
 }
@@ -64,7 +67,7 @@ func (m *many) orID(one, filtered cobra.PositionalArgs) cobra.PositionalArgs {
 			}
 			return nil
 		}
-		if m.yes || m.expects {
+		if m.consent.Yes || m.expects {
 			return errors.New("--yes and --expect are for filters, such as --status failed")
 		}
 		if len(args) == 0 {
@@ -115,13 +118,6 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 	if m.dryRun {
 		return m.preview(ctx, p, c, t, filter, change)
 	}
-	var options []client.JobOption
-	if m.yes {
-		options = append(options, client.AnyNumber())
-	}
-	if m.expects {
-		options = append(options, client.Exactly(m.expect))
-	}
 	lost := ""
 	if change.Action == history.Purge { // nothing can show them afterwards
 		counts, err := c.CountBy(ctx, filter, client.ByStatus)
@@ -132,11 +128,15 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		noteChecks(ctx, p, c, filter)
 		noteArchive(ctx, p, c)
 	}
+	confirmed, err := m.confirm(ctx, p, c, &filter, change.Action, lost)
+	if err != nil {
+		return err
+	}
 	var report func(client.Job) error
 	if m.watchJob != nil {
 		report = m.watchJob(ctx, filter)
 	}
-	id, matched, err := c.StartJob(ctx, filter, change, options...)
+	id, matched, err := c.StartJob(ctx, filter, change, confirmed)
 	if errors.Is(err, client.ErrUnconfirmed) {
 		return fmt.Errorf("%w; look at them with --dry-run, and then repeat the command with --yes or --expect N", err)
 	}
@@ -169,6 +169,33 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed%s", id, job.Failed, job.Matched, cli.Suffix(": ", job.Error))
 	}
 	return errors.Join(err, after)
+}
+
+// maxUnasked is how many orchestrations a harmless action changes without a question.
+const maxUnasked = 100
+
+// confirm asks if a job needs that, and returns the option that tells the cluster the answer. Orchestrations that are
+// created during the question leave the filter.
+func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f *client.Filter, action history.Action, detail string) (client.JobOption, error) {
+	switch {
+	case m.expects:
+		return client.Exactly(m.expect), nil
+	case m.consent.Yes:
+		return client.AnyNumber(), nil
+	}
+	if now := time.Now(); f.Created.To.IsZero() || f.Created.To.After(now) {
+		f.Created.To = now
+	}
+	switch n, err := c.Count(ctx, *f); {
+	case err != nil:
+		return nil, err
+	case n == 0:
+		return client.Exactly(0), nil
+	case n <= maxUnasked && !actions.Of(action).Danger && action != history.Rewind:
+		return client.AnyNumber(), nil
+	default:
+		return client.AnyNumber(), m.consent.Ask(ctx, p, "%s %s%s", action, counted(n, "orchestration", "orchestrations"), detail)
+	}
 }
 
 // preview shows how many orchestrations fit the filters, and the first ones.

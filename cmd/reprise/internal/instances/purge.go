@@ -25,7 +25,7 @@ func PurgeCommand(p *cli.Program) *cobra.Command {
 repeated start with its ID starts a new instance.
 
 Nothing brings it back, and nothing is written to the archive of the task hub: only retention does
-that; see "reprise hub set". With filters, up to 100 need no confirmation: try --dry-run first.
+that; see "reprise hub set".
 
 Sub-orchestrations stay, unless --recursive is given. An entity can be purged while it is not
 locked and no operation waits for it. If it is parked because no node can decode its state, only
