@@ -73,7 +73,8 @@ type Config struct {
 	// BootstrapExpect is how many nodes create a new cluster together. With 0, a node creates
 	// one alone if Join is empty, and otherwise only joins one, or waits for [Node.CreateCluster]. With 1,
 	// it creates one alone when every address of Join has answered, and no cluster is there. So a wrong
-	// address does not make it a cluster of its own.
+	// address does not make it a cluster of its own. With a negative value, it waits even without Join, as
+	// "reprise server" does: an empty DataDir may be a volume that is not mounted.
 	BootstrapExpect int
 	// Partitions is how many partitions a new cluster gets; 0 is [DefaultPartitions]. The
 	// number of an existing cluster never changes.
@@ -256,8 +257,6 @@ func (c Config) withDefaults() (Config, error) {
 	switch {
 	case c.DataDir == "":
 		return invalid("no data directory")
-	case c.BootstrapExpect < 0:
-		return invalid("bootstrap-expect is %d; it cannot be negative", c.BootstrapExpect)
 	case c.Memory < 0:
 		return invalid("the memory budget is %d bytes; it cannot be negative", c.Memory)
 	case c.CatchUpDisk != 0 && c.CatchUpDisk < 1e6:
@@ -285,6 +284,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 && c.Members == nil {
 		c.BootstrapExpect = 1
 	}
+	c.BootstrapExpect = max(c.BootstrapExpect, 0)
 	if c.WorkerStepTimeout <= 0 {
 		c.WorkerStepTimeout = 30 * time.Second
 	}

@@ -280,7 +280,12 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 			return err
 		}
 	}
-	if record.Cluster == "" && n.cfg.BootstrapExpect != 1 {
+	switch {
+	case record.Cluster != "" || n.cfg.BootstrapExpect == 1:
+	case n.cfg.BootstrapExpect == 0 && len(n.cfg.Join) == 0 && n.cfg.Members == nil:
+		n.log.Warn("found no cluster in the data directory; if its volume is not mounted, mount it and restart the node",
+			"dir", n.cfg.DataDir, "for-a-new-cluster", "reprise cluster create --nodes 1 --address "+n.cfg.APIAddr)
+	default:
 		n.log.Info("this node belongs to no cluster yet; it waits for other nodes", "bootstrap-expect", n.cfg.BootstrapExpect, "join", n.cfg.Join)
 	}
 	if preflight != nil {

@@ -177,7 +177,7 @@ func TestSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	write(t, file, fmt.Sprintf("name: n1\ndata-dir: %s\npartitions: 3\nsamples: true\npeer-addr: %s\ngossip-addr: %s\napi-addr: 127.0.0.1:1\n", n.dir, n.peer, n.gossip))
 	n.env = []string{"REPRISE_CONFIG=" + file, "REPRISE_API_ADDR=" + n.api, "REPRISE_PARTITIONS=4"}
-	n.spawn(t, "server", "--partitions", "5")
+	n.spawn(t, "server", "--partitions", "5", "--bootstrap-expect", "1")
 	n.ready(t)
 	n.client().run(t, "start", "hello", "--input", `["Uji"]`, "--wait").want(t, 0, `["Hello, Uji!"]`+"\n")
 	var partitions int

@@ -116,10 +116,14 @@ func newNode(t *testing.T, name string, more ...string) *node {
 	return n
 }
 
-// args returns the command line of the node.
+// args returns the command line of the node. Without other nodes, it creates a cluster alone.
 func (n *node) args() []string {
-	return append([]string{"server", "--name", n.name, "--data-dir", n.dir,
+	args := append([]string{"server", "--name", n.name, "--data-dir", n.dir,
 		"--api-addr", n.api, "--peer-addr", n.peer, "--gossip-addr", n.gossip}, n.more...)
+	if more := strings.Join(n.more, " "); !strings.Contains(more, "--join") && !strings.Contains(more, "--bootstrap-expect") {
+		args = append(args, "--bootstrap-expect", "1")
+	}
+	return args
 }
 
 // launch starts the process. It ends with the test at the latest.

@@ -1,9 +1,9 @@
 # Settings of the node that the systemd unit "reprise" runs. The keys are the flags of
 # "reprise server"; "reprise help server" lists them. A change needs a restart.
 #
-# As it is, this file makes a cluster of one node that only this machine can reach.
-# For a larger cluster, replace it with one from "reprise init", or edit it, BEFORE the first start:
-# a node with an empty data directory and without "join" creates a cluster of its own.
+# As it is, this file is for a cluster of one node that only this machine can reach. After the
+# first start, run "reprise cluster create --nodes 1". For a larger cluster, replace the file with
+# one from "reprise init", or edit it.
 
 # The name must be unique in the cluster. It cannot change after the first start.
 name: n1
@@ -14,10 +14,8 @@ api-addr: 127.0.0.1:4001
 peer-addr: 127.0.0.1:4002
 gossip-addr: 127.0.0.1:4003
 
-# The gossip addresses of the nodes, and how many of them create the cluster together.
-# A node that joins later needs only "join".
+# The gossip addresses of the nodes.
 #join: [10.0.0.1:4003, 10.0.0.2:4003, 10.0.0.3:4003]
-#bootstrap-expect: 3
 
 # Addresses other than loopback need these files. The user "reprise" must be able to read them.
 #tls-cert: /etc/reprise/node.crt

@@ -31,7 +31,7 @@ func runNPM(t *testing.T, dist string) {
 	checkLicences(t, filepath.Join(reprise, "../.."), reprise)
 
 	api := freeAddress(t)
-	n := launch(t, p.launcher(t, "server", "--samples", "--name", "n1", "--data-dir", "data",
+	n := launch(t, p.launcher(t, "server", "--samples", "--bootstrap-expect", "1", "--name", "n1", "--data-dir", "data",
 		"--api-addr", api, "--peer-addr", freeAddress(t), "--gossip-addr", freeAddress(t)), reprise, api)
 	n.awaitReady(t)
 	n.greet(t, "Tokyo")

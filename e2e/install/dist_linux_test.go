@@ -168,6 +168,7 @@ func runPackage(t *testing.T, deb string) {
 		}
 	}
 	n := startNode(t, append(line, "--data-dir", "data", "--gossip-addr", freeAddress(t)))
+	n.ask(t, "cluster", "create", "--nodes", "1")
 	n.awaitReady(t)
 	n.greet(t, "Tokyo")
 	n.stop(t)

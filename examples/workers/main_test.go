@@ -74,7 +74,7 @@ func start(t *testing.T, dir, program string, args ...string) *exec.Cmd {
 // killServerAndWorkers kills all workers and the server while an order waits.
 func killServerAndWorkers(t *testing.T, dir string) {
 	api, web := address(t), address(t)
-	serverArgs := []string{"server", "--name", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"), "--partitions", "2",
+	serverArgs := []string{"server", "--name", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"), "--partitions", "2", "--bootstrap-expect", "1",
 		"--api-addr", api, "--peer-addr", address(t), "--gossip-addr", address(t)}
 
 	first := start(t, dir, "workers", "-cluster", api, "-web", web) // it waits for the server

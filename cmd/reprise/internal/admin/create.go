@@ -14,9 +14,9 @@ func createClusterCommand(p *cli.Program) *cobra.Command {
 	var nodes int
 	cmd := &cobra.Command{
 		Use:   "create --nodes N",
-		Short: "Make nodes that only join create a cluster",
-		Long: `Make nodes that were started with --join, and without --bootstrap-expect, create a
-cluster. Such nodes never do that by themselves, so one command line fits them at all times.
+		Short: "Make empty nodes create a cluster",
+		Long: `Make nodes that were started without --bootstrap-expect create a cluster.
+Such nodes never do that by themselves, so one command line fits them at all times.
 
 The command waits until --nodes nodes have met, and all addresses that they join have
 answered. With --timeout, it also waits for the first node to start. If the nodes have a

@@ -30,9 +30,9 @@ func ServerCommand(p *cli.Program) *cobra.Command {
 		Long: `Run one node of a cluster until Ctrl-C, SIGTERM or SIGHUP. The node then hands its
 partitions over, and waits for running activities. A second Ctrl-C ends it as a crash would.
 
-To create a cluster of three nodes, start each of them with --bootstrap-expect 3 and the
-same --join. Nodes that join later need only --join. Or give all of them only --join,
-and run "reprise cluster create" once. A node with neither flag is a cluster of its own.
+A node with an empty data directory creates no cluster by itself, because its volume may be
+missing. Give all nodes the same --join, and run "reprise cluster create" once; a single node
+needs no --join. With --bootstrap-expect, nodes create a cluster whenever that many are empty.
 A node that starts again on its data directory continues where it stopped.
 
 Every flag can also be set in the environment (REPRISE_DATA_DIR for --data-dir) and in
@@ -74,6 +74,7 @@ func serve(ctx context.Context, p *cli.Program, s settings.Node, ready func(name
 		return err
 	}
 	config.OpenArchive = func(address string) (cluster.ArchiveStore, error) { return stores.Open(address) }
+	config.BootstrapExpect = cmp.Or(config.BootstrapExpect, -1)
 	if config.Dev {
 		config.Name, config.Program = cmp.Or(config.Name, "dev"), "dev" // a hash of the executable would double the time of the start
 	}
