@@ -52,7 +52,7 @@ func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveSafeToStop says whether this node can stop now, or those of ?node or ?zone. With ?ignore-code, code that only they
-// have is no reason against it. With ?protect-at-most-once, running activities that a stop could fail are one.
+// have is no reason against it. With ?ignore-at-most-once, running activities that a stop could fail are none.
 func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 	health(func(ctx context.Context) error {
 		cost, err := n.stopCostOf(ctx, r.URL.Query())
@@ -63,7 +63,7 @@ func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 			cost.Code = nil
 		}
 		reasons := cost.Reasons()
-		if switchedOn(r, "protect-at-most-once") {
+		if !switchedOn(r, "ignore-at-most-once") {
 			reasons = append(reasons, cost.AtMostOnce...)
 		}
 		if len(reasons) > 0 {

@@ -42,16 +42,16 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 
 // RevokeNode is [Node.RemoveNode], and makes all nodes refuse the certificates of that name, except the untold nodes,
 // which could not be reached. If the node runs and still has replicas or activities, it is only removed, and pending
-// is true: call again. Further errors: ErrRevocationRefused.
+// is true: call again. Without TLS, there is nothing to revoke. Further errors: ErrRevocationRefused.
 func (n *Node) RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error) {
+	if n.secrets.TLS == nil {
+		return nil, false, n.RemoveNode(ctx, name, force)
+	}
 	if err := n.prepareRevocation(ctx); err != nil {
 		return nil, false, err
 	}
 	if _, err := n.revocations().WithNode(name, n.cfg.Clock()); err != nil { // before the removal
 		return nil, false, fmt.Errorf("%w: %w", ErrRevocationRefused, err)
-	}
-	if n.secrets.TLS == nil {
-		return nil, false, fmt.Errorf("%w: the cluster uses no TLS, so %s has no certificate; remove it without a revocation", ErrRevocationRefused, name)
 	}
 	if name == n.cfg.Name && force {
 		return nil, false, fmt.Errorf("%w: %s cannot revoke itself; ask another node", ErrUnavailable, name)

@@ -17,7 +17,7 @@ func loadRevoked(ctx context.Context, v *visit) (any, error) { return v.client.R
 
 // planRemove removes a node, and may revoke its certificates. The latter also works for a node that was removed earlier.
 func planRemove(ctx context.Context, v *visit) (*plan, error) {
-	name, revoke, force := strings.TrimSpace(v.Get("node")), v.Get("revoke") == "yes", v.Get("force") == "yes"
+	name, revoke, force := strings.TrimSpace(v.Get("node")), v.Get("keep") != "yes", v.Get("force") == "yes"
 	p := &plan{Verb: "Remove", Subject: "node " + name, Back: v.To("cluster"), Danger: true, ofCluster: true}
 	if p.Asks = name == ""; p.Asks {
 		p.Verb, p.Subject, p.Danger, p.Fields = "Revoke", "a node that was removed", false, []field{{"node", "Name of the node", "n2"}}
@@ -43,22 +43,23 @@ func planRemove(ctx context.Context, v *visit) (*plan, error) {
 		p.Consequences = append(p.Consequences, "It still runs, and ends by itself when other nodes have its replicas.")
 	}
 	if !revoke {
-		p.Variant = &link{"Revoke its certificates, too", v.With("revoke", "yes")}
+		p.Variant = &link{"Revoke its certificates, too", v.With("keep", "")}
 		p.Consequences = append(p.Consequences, "If it has a certificate, that stays valid, and may do everything. The node can join again with an empty data directory.")
 		p.do = func() (string, error) { return p.Back, v.client.RemoveNode(ctx, name, force) }
 		return p, nil
 	}
+	next := v.To("revoked")
 	if p.Verb = "Revoke"; i >= 0 {
-		p.Verb, p.Variant = "Remove and revoke", &link{"Keep its certificates valid", v.With("revoke", "")}
+		next, p.Verb, p.Variant = p.Back, "Remove", &link{"Keep its certificates valid", v.With("keep", "yes")}
 	}
-	p.Consequences = append(p.Consequences, "All nodes refuse every certificate of this name.", "Its host may still have the gossip key, so rotate that.")
+	p.Consequences = append(p.Consequences, "If the cluster uses TLS, all nodes refuse every certificate of this name.", "Its host may still have the gossip key, so rotate that.")
 	if runs {
 		p.Consequences = append(p.Consequences, "Its certificates stay valid until it has handed everything over. If this page stops waiting before that, confirm again.")
 	}
 	if name == cluster.Self {
 		p.Consequences = append(p.Consequences, "A node cannot revoke itself. If it serves this console, use that of another node.")
 	}
-	p.do = func() (string, error) { return v.To("revoked"), p.noteUntold(v.client.RevokeNode(ctx, name, force)) }
+	p.do = func() (string, error) { return next, p.noteUntold(v.client.RevokeNode(ctx, name, force)) }
 	return p, nil
 }
 

@@ -26,7 +26,7 @@ func TestRemoveDialogs(t *testing.T) {
 		mux.Handle("/admin/flows/", console.New(nodes.Client()))
 		s := &site{t, nodes.Client(), mux}
 		s.expect(s.ask("cluster", nil), http.StatusOK, "action=remove-node&node=n3")
-		s.dialog("action=remove-node&node=other", "The cluster has no such node")
+		s.dialog("action=remove-node&node=other&keep=yes", "The cluster has no such node")
 		s.dialog("action=remove-node&node=n3", "force=yes")
 		s.expect(s.ask("act", url.Values{"action": {"remove-node"}, "node": {"n3"}, "seen": {"alive"}}), http.StatusConflict, "Stop it first")
 		forced := s.dialog("action=remove-node&node=n3&force=yes", "ends by itself")
@@ -34,10 +34,10 @@ func TestRemoveDialogs(t *testing.T) {
 		nodes.Kill("n3")
 		s.must(nil)
 		s.expect(s.ask("act", forced), http.StatusConflict, "this has changed")
-		s.expect(s.ask("act", s.dialog("action=remove-node&node=n3&revoke=yes", "gossip key")), http.StatusConflict, "uses no TLS")
+		s.dialog("action=remove-node&node=n3&keep=yes", "that stays valid")
 		key := s.dialog("action=accept-certificate&certificate=sha256:"+strings.Repeat("0", 64), "accept this certificate")
 		s.expect(s.ask("act", key), http.StatusOK, "n3 could not be reached")
-		s.confirm(s.dialog("action=remove-node&node=n3", "that stays valid"), "2 nodes")
+		s.confirm(s.dialog("action=remove-node&node=n3", "refuse every certificate"), "2 nodes")
 	})
 }
 
@@ -71,7 +71,7 @@ func TestRevokeDialogs(t *testing.T) {
 
 		operator := console.WithVisitors(func(context.Context, history.TaskHub) console.Visitor { return console.Visitor{MayOperate: true} })
 		s.handler = console.New(s.client, operator)
-		for _, query := range []string{undo, "action=revoke-certificate", "action=remove-node&node=n9&revoke=yes"} {
+		for _, query := range []string{undo, "action=revoke-certificate", "action=remove-node&node=n9"} {
 			s.dialog(query, "You need the role administer for all task hubs")
 		}
 	})

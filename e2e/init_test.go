@@ -69,22 +69,22 @@ func TestInit(t *testing.T) {
 	nodes[0].kill(t)
 	admin.run(t, "start", "hello", "--input", `["Bern"]`, "--wait").want(t, 0, `["Hello, Bern!"]`+"\n")
 
-	eventually(t, "n1 can be removed", func() bool { return admin.run(t, "cluster", "remove", "n1").code == 0 })
+	eventually(t, "n1 can be removed", func() bool { return admin.run(t, "cluster", "remove", "n1", "--keep-certificates").code == 0 })
 	asN1 := []string{"status", "a", "--token-file=", "--tls-cert", filepath.Join(dir, "n1", "node.crt"), "--tls-key", filepath.Join(dir, "n1", "node.key")}
 	for _, c := range []struct {
 		args []string
 		code int
 		says string
 	}{
-		{[]string{"cluster", "remove", "n1"}, 0, "stays valid"},
+		{[]string{"cluster", "remove", "n1", "--keep-certificates"}, 0, "n1 is removed."},
 		{asN1, 0, "Oslo"},
-		{[]string{"cluster", "remove", "n1", "--revoke"}, 0, "are revoked"},
+		{[]string{"cluster", "remove", "n1"}, 0, "are revoked"},
 		{asN1, 5, "was revoked"},
 		{[]string{"cluster", "revoked"}, 0, "node n1"},
 		{[]string{"cluster", "revoke", filepath.Join(dir, "n2", "node.crt")}, 5, "n2 uses the key"},
 		{[]string{"cluster", "revoke", filepath.Join(dir, "n2", "ca.crt")}, 2, "is an authority"},
 		{[]string{"cluster", "revoke", "--undo", filepath.Join(dir, "n1", "node.crt")}, 0, "can act as node n1"},
-		{[]string{"cluster", "remove", "n1", "--revoke"}, 0, "are revoked"},
+		{[]string{"cluster", "remove", "n1"}, 0, "are revoked"},
 		{asN1, 5, "was revoked"},
 		{[]string{"cluster", "revoke", "--undo", filepath.Join(dir, "n1", "node.crt")}, 0, "not revoked"},
 		{asN1, 0, "Oslo"},

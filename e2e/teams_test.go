@@ -101,7 +101,7 @@ func (p *platform) removeNode(n *node) {
 		return nil
 	})
 	defer stop()
-	p.do("cluster", "remove", n.name, "--revoke")
+	p.do("cluster", "remove", n.name)
 	p.admin.run(t, asNode...).want(t, 5, "", "was revoked")
 	p.awaitReplicas()
 	must(t, os.RemoveAll(p.file(n.name)))

@@ -180,7 +180,7 @@ func (m *team) readAPI(at *node, token string) answers {
 func (p *platform) probeNodes(token string) answers {
 	got := answers{}
 	for _, n := range p.nodes {
-		for _, path := range []string{"/metrics", "/healthz", "/readyz", "/safe-to-stop?protect-at-most-once", "/sign-in"} {
+		for _, path := range []string{"/metrics", "/healthz", "/readyz", "/safe-to-stop", "/sign-in"} {
 			page, err := getPage(p.t, http.DefaultClient, p.web[n]+path, token)
 			must(p.t, err)
 			got[n.name+path] = page.text

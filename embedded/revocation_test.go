@@ -304,9 +304,9 @@ func TestConsoleRevokesANode(t *testing.T) {
 			return w.Code == status && strings.Contains(w.Body.String(), want)
 		})
 	}
-	ask("POST", "act", "action=remove-node&node=other&revoke=yes", http.StatusNotFound, "the nodes are a, b, c")
-	ask("POST", "act", "action=remove-node&node=c&force=yes&seen=alive", http.StatusSeeOther, "")
+	ask("POST", "act", "action=remove-node&node=other", http.StatusNotFound, "the nodes are a, b, c")
+	ask("POST", "act", "action=remove-node&node=c&force=yes&seen=alive&keep=yes", http.StatusSeeOther, "")
 	ask("GET", "revoked", "", http.StatusOK, "Nothing is revoked")
-	ask("POST", "act", "action=remove-node&node=c&revoke=yes", http.StatusSeeOther, "")
+	ask("POST", "act", "action=remove-node&node=c", http.StatusSeeOther, "")
 	ask("GET", "revoked", "", http.StatusOK, "<td>node c")
 }

@@ -194,7 +194,7 @@ start_node n6 first/n6 effects
 balance n1 n{3..6}
 scrape n1 n{3..6}
 await 60 on office curl -fs --cacert ca.crt https://n6.example.org:4004/readyz
-admin cluster remove n2 --revoke
+admin cluster remove n2
 await 300 survives_a_zone
 admin cluster
 

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/internal/certs"
 )
 
 func (b *backend) RemoveNode(_ context.Context, name string, force bool) error {
@@ -18,4 +20,12 @@ func (b *backend) RemoveNode(_ context.Context, name string, force bool) error {
 		return fmt.Errorf("%w: n2 is alive", cluster.ErrRemovalRefused)
 	}
 	return nil
+}
+
+func (b *backend) RevokeNode(ctx context.Context, name string, force bool) ([]string, bool, error) {
+	return nil, false, b.RemoveNode(ctx, name, force)
+}
+
+func (b *backend) Revocations(context.Context) (certs.Revoked, error) {
+	return certs.Revoked{}.WithNode("n2", time.Unix(1, 0))
 }

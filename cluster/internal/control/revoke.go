@@ -92,7 +92,7 @@ func (c *Control) checkUnused(ctx context.Context, r Revocation) error {
 		case info == nil && member && (onlyKey || r.Certificate.Node == string(name)):
 			return fmt.Errorf("%w: node %s does not say whether it uses this key", rpc.ErrUnavailable, name)
 		case info != nil && info.Key != "" && info.Key == r.Certificate.Key && (member || len(info.Replicas) > 0):
-			return fmt.Errorf(`%w: node %s uses the key of this certificate; first give it a new key, or run "reprise cluster remove --revoke"`, ErrRevocationRefused, name)
+			return fmt.Errorf(`%w: node %s uses the key of this certificate; first give it a new key, or run "reprise cluster remove"`, ErrRevocationRefused, name)
 		}
 	}
 	return nil

@@ -247,10 +247,10 @@ func TestSafeToStopNamesRunningActivities(t *testing.T) {
 				t.Errorf("%s says %q and %v", by, cost, err)
 			}
 		}
-		if status, text := asked(w.nodes["c"], "/safe-to-stop"); status != http.StatusOK || text != "ok\n" {
+		if status, text := asked(w.nodes["c"], "/safe-to-stop?ignore-at-most-once"); status != http.StatusOK || text != "ok\n" {
 			t.Errorf("%d %s", status, text)
 		}
-		if status, text := asked(w.nodes["c"], "/safe-to-stop?protect-at-most-once"); status != http.StatusServiceUnavailable || text != fails+"\n" {
+		if status, text := asked(w.nodes["c"], "/safe-to-stop"); status != http.StatusServiceUnavailable || text != fails+"\n" {
 			t.Errorf("with protection: %d %s", status, text)
 		}
 	})

@@ -7,11 +7,12 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/certs"
 )
 
 func removeCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var force, revoke bool
+	var force, keep bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node that will not come back",
@@ -20,28 +21,35 @@ func removeCommand(p *cli.Program) *cobra.Command {
 The command refuses to remove a node that is alive, or one whose data may be needed: as
 long as a partition has no leader, its newest data may be on that node.
 
-The certificate of a node may do everything. With --revoke, the cluster refuses all
-certificates of this name. That also works for a node that was removed earlier. With
---force, it first waits until the node has handed over its replicas.
+The certificate of a node may do everything, so the cluster refuses all certificates of this
+name from now on. That also works for a node that was removed earlier. With --force, the
+command first waits until the node has handed over its replicas.
 
-Without --revoke, the certificate stays valid, and the node can join again with an empty
-data directory. If it comes back with its old data, it ends with an explanation.`,
-		Example: `  reprise cluster remove n2 --revoke`,
+With --keep-certificates, the node can join again with an empty data directory. If it comes
+back with its old data, it ends with an explanation.`,
+		Example: `  reprise cluster remove n2`,
 		Args:    cobra.ExactArgs(1),
 	}
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&force, "force", false, "also remove a node that is alive; it ends when other nodes have its replicas")
-	cmd.Flags().BoolVar(&revoke, "revoke", false, "refuse all certificates of the node from now on")
+	cmd.Flags().BoolVar(&keep, "keep-certificates", false, "let the certificates of the node stay valid, with full access")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		if revoke {
-			return revokeNode(ctx, p, &t, c, args[0], force)
+		result := revokeResult{Node: args[0]}
+		var err error
+		if keep {
+			err = c.RemoveNode(ctx, result.Node, force)
+		} else {
+			result, err = revokeNode(ctx, p, c, result.Node, force)
 		}
-		if err := c.RemoveNode(ctx, args[0], force); err != nil {
+		if err != nil {
 			return err
 		}
-		cli.Printf(p.Stdout, "%s is removed. \"reprise cluster\" shows how other nodes take over its replicas.\n", args[0])
-		cli.Printf(p.Stdout, "If it has a certificate, that stays valid, so that it can join again. To end that, repeat this with --revoke.\n")
-		return nil
+		also := ""
+		if result.Revoked {
+			also = ", and its certificates are revoked"
+			defer p.Note("its host may still have the gossip key; " + certs.HelpPage + " shows how to rotate it")
+		}
+		return result.print(p, &t, result.Node+" is removed"+also+`. "reprise cluster" shows how other nodes take over its replicas.`)
 	})
 	return cmd
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -33,17 +34,18 @@ func (r revokeResult) print(p *cli.Program, t *cli.Target, sentence string) erro
 	return nil
 }
 
-func revokeNode(ctx context.Context, p *cli.Program, t *cli.Target, c *client.Client, name string, force bool) error {
+// revokeNode removes a node. A cluster without TLS has nothing to revoke.
+func revokeNode(ctx context.Context, p *cli.Program, c *client.Client, name string, force bool) (revokeResult, error) {
 	if force {
-		p.Note("if %s still runs, this waits until other nodes have its replicas; its certificates stay valid until then", name)
+		p.Note("if %s still runs and has certificates, this waits until other nodes have its replicas; they stay valid until then", name)
 	}
 	untold, err := c.RevokeNode(ctx, name, force)
 	if err != nil {
-		return err
+		return revokeResult{}, err
 	}
-	defer p.Note("its host may still have the gossip key; " + certs.HelpPage + " shows how to rotate it")
-	return revokeResult{Node: name, Revoked: true, Untold: untold}.print(p, t,
-		name+` is removed, and its certificates are revoked. "reprise cluster" shows how other nodes take over its replicas.`)
+	all, err := c.Revocations(ctx)
+	revoked := slices.ContainsFunc(all, func(r client.Revocation) bool { return r.Node == name })
+	return revokeResult{Node: name, Revoked: revoked, Untold: untold}, err
 }
 
 func revokeCommand(p *cli.Program) *cobra.Command {
@@ -91,7 +93,7 @@ cluster accepts that and later ones, but none that begins earlier.`,
 			return err
 		}
 		if undo && target.Node != "" { // the cluster does not know which keys a removed node had
-			defer p.Note(`whoever has this key can act as node %[1]s, and so as administrator; if a removed host has it, run "reprise cluster remove %[1]s --revoke" again, and make a certificate with a new key`, target.Node)
+			defer p.Note(`whoever has this key can act as node %[1]s, and so as administrator; if a removed host has it, run "reprise cluster remove %[1]s" again, and make a certificate with a new key`, target.Node)
 		}
 		return revokeResult{target.Node, target.Key, !undo, untold}.print(p, &t, what+" is "+state+" from now on.")
 	})

@@ -17,7 +17,7 @@ const safeToStopPause = time.Second
 func safeToStopCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
 	var zone string
-	var wait, ignoreCode, protect bool
+	var wait, ignoreCode, ignoreOnce bool
 	cmd := &cobra.Command{
 		Use:   "safe-to-stop {NODE... | --zone ZONE}",
 		Short: "Check whether nodes or a zone can stop now without harm",
@@ -29,7 +29,8 @@ the exit code is 5.
 
 The command also names the running activities. A node that stops waits for them up to its
 --stop-grace, and then cuts them off. They do not change the exit code, because a busy node
-always has some; see --protect-at-most-once.
+always has some. But the node must not stop while it runs an AtMostOnce activity, which would
+fail. Drain a node that always has one.
 
 The answer is true for these nodes and for this moment. Before you stop the next ones, wait
 until the last ones are ready, and ask again.`,
@@ -47,7 +48,7 @@ until the last ones are ready, and ask again.`,
 	cmd.Flags().StringVar(&zone, "zone", "", "check all nodes of this `zone`; REPRISE_ZONE has no effect")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node can stop; --timeout limits the time")
 	cmd.Flags().BoolVar(&ignoreCode, "ignore-code", false, "the node may be the only one that has some code, for example because the new version no longer has it")
-	cmd.Flags().BoolVar(&protect, "protect-at-most-once", false, "refuse while the node runs activities that would fail if they were cut off")
+	cmd.Flags().BoolVar(&ignoreOnce, "ignore-at-most-once", false, "the node may run activities that fail if they are cut off")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		check := func() (client.StopCost, error) {
 			if len(args) > 0 { // zone may be that of a node, from its variable
@@ -66,7 +67,7 @@ until the last ones are ready, and ask again.`,
 			}
 			reasons := slices.Concat(cost.Partitions, cost.Code)
 			warnings := slices.Concat(cost.AtMostOnce, cost.Activities)
-			if protect {
+			if !ignoreOnce {
 				reasons, warnings = append(reasons, cost.AtMostOnce...), cost.Activities
 			}
 			if len(reasons) > 0 && wait {
@@ -101,6 +102,8 @@ func mustNotStop(err error, reasons []string, cost client.StopCost) error {
 	list := &cli.ListError{Err: err, Items: reasons}
 	if len(cost.Partitions) > 0 {
 		list.Hint = `each partition needs a majority of its copies; "reprise cluster" shows which nodes are down`
+	} else if len(cost.AtMostOnce) > 0 && slices.Contains(reasons, cost.AtMostOnce[0]) {
+		list.Hint = `"reprise cluster drain" lets a node finish its activities without new ones`
 	}
 	return list
 }
