@@ -140,6 +140,9 @@ func (n *Node) finishActivities(ctx context.Context) {
 func (n *Node) awaitLocalFunctions(ctx context.Context, began time.Time) {
 	for n.code.AbandonedLocals() > 0 && time.Since(began) < n.cfg.stopGrace() && chans.Sleep(ctx, stopPoll) {
 	}
+	if left := n.code.AbandonedLocals(); left > 0 {
+		n.log.Warn("stopped while functions of local activities still ran", "activities", left, "stop-grace", n.cfg.stopGrace())
+	}
 }
 
 // serveOthers keeps this node's votes in the cluster while other stopping nodes need them to record results.
