@@ -75,9 +75,17 @@ func TestChartRenders(t *testing.T) {
 		}
 	})
 	t.Run("only an installation creates a cluster", func(t *testing.T) {
-		for _, flag := range []string{"--is-upgrade", "--set=createCluster=false", "--set=replicas=0"} {
+		for _, flag := range []string{"--is-upgrade", "--set=createCluster=false", "--set=createCluster=null", "--set=replicas=0"} { // null: as in Argo CD
 			if len(c.render(t, "server", flag).of("Job")) > 0 {
 				t.Errorf("with %s, there is a job", flag)
+			}
+		}
+	})
+	t.Run("listed clients make a policy", func(t *testing.T) {
+		for set, want := range map[string]int{"null": 1, "false": 0} {
+			release := c.render(t, "trial", "--set=networkPolicy.clients[0].podSelector.matchLabels.a=b,networkPolicy.enabled="+set)
+			if got := len(release.of("NetworkPolicy")); got != want {
+				t.Errorf("with %s, there are %d", set, got)
 			}
 		}
 	})
@@ -165,6 +173,7 @@ func (c chart) checkRefusals(t *testing.T) {
 		{"server", "accessFiles={ca.crt}", "another name"},
 		{"server", "accessFiles={orders-1.key}", "another name"},
 		{"server", "accessFiles={sso/secret}", "accessFiles"},
+		{"server", "backup.enabled=null", "set backup.enabled"},
 		{"server", "backup.tokenSecret=", "the role backup"},
 		{"server", "backup.to=/backups", "backup"},
 		{"server", "backup.plain=false", "backup.encryptTo"},

@@ -42,7 +42,7 @@ func build(t *testing.T, dir, pkg, program string) {
 
 // template returns the arguments of helm for the release "orders", with a file of testdata/chart.
 func template(values string, flags ...string) []string {
-	return append([]string{"template", "orders", chartDir, "--namespace", namespace, "-f", "testdata/chart/" + values + ".yaml"}, flags...)
+	return append([]string{"template", "orders", chartDir, "--namespace", namespace, "--set=createCluster=true", "-f", "testdata/chart/" + values + ".yaml"}, flags...)
 }
 
 // render returns the objects of a release, after strict decoding with the types of Kubernetes.

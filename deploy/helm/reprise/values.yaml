@@ -12,9 +12,10 @@ fullnameOverride: ""
 
 replicas: 3
 
-# Lets a job create the cluster at the installation. If a tool renders the chart with "helm template", as Argo CD does,
-# set this to false when the cluster exists.
-createCluster: true
+# "helm install" lets a job create the cluster. "helm template", which Argo CD uses, cannot tell a first installation
+# from lost volumes, so it has no such job: run "reprise cluster create" once.
+# true adds the job there, too, and false leaves it out everywhere.
+# createCluster: true
 # For the pod of that job.
 create:
   podLabels: {}
@@ -135,14 +136,16 @@ ingress:
 
 # Lets only the pods of the release, and the peers that you list, reach the nodes.
 networkPolicy:
-  enabled: false
+  # Without this, there is a policy as soon as you set anything below. true alone admits only the pods of the release.
+  # enabled: true
   clients: [] # for port 4001 and embedded.ports, such as [{podSelector: {}}] for this namespace
   console: [] # for port 4004: the console, the HTTP API and Prometheus
   limitEgress: false # all pods of the release reach only the nodes, port 53, and what egress allows
   egress: [] # rules, such as [{ports: [{port: 443}]}]
 
 backup:
-  enabled: false
+  # You must choose, except for a trial with insecure. false: the loss of the volumes loses everything.
+  # enabled: true
   schedule: "17 3 * * *"
   # Give either to, such as s3://my-bucket/orders or azblob://my-container/orders, or the name of a PersistentVolumeClaim.
   to: ""

@@ -104,12 +104,13 @@ resources:
 
 {{/*
 "true" if the release has the job that creates the cluster. An upgrade keeps it only until it has succeeded, so that it
-can repair a failed installation.
+can repair a failed installation. To "helm template", each rendering is an installation, and a lookup gives not even an
+empty list.
 */}}
 {{- define "reprise.creates" -}}
-{{- if and .Values.createCluster .Values.replicas (not .Values.restore.enabled) }}
-  {{- $creates := .Release.IsInstall }}
-  {{- if not $creates }}
+{{- if and (ne (toString .Values.createCluster) "false") .Values.replicas (not .Values.restore.enabled) }}
+  {{- $creates := and .Release.IsInstall (or .Values.createCluster (lookup "batch/v1" "Job" .Release.Namespace "")) }}
+  {{- if not .Release.IsInstall }}
     {{- $succeeded := false }}
     {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
       {{- $labels := .metadata.labels | default dict }}
@@ -121,5 +122,12 @@ can repair a failed installation.
     {{- $creates = and $creates (not $succeeded) }}
   {{- end }}
   {{- if $creates }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* "true" if the release has a NetworkPolicy. */}}
+{{- define "reprise.hasPolicy" -}}
+{{- with .Values.networkPolicy }}
+  {{- if and (ne (toString .enabled) "false") (or .enabled .clients .console .limitEgress .egress) }}true{{ end }}
 {{- end }}
 {{- end }}

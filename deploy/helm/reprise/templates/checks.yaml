@@ -42,6 +42,9 @@
 {{- if and $v.insecure $v.accessSecret (include "reprise.creates" .) }}
   {{- fail "without TLS, the job that creates the cluster has no identity for accessSecret; use TLS, or add accessSecret when the cluster exists" }}
 {{- end }}
+{{- if not (or $v.insecure (kindIs "bool" $v.backup.enabled)) }}
+  {{- fail "set backup.enabled=true and a location; or set it to false, and the loss of the volumes loses everything" }}
+{{- end }}
 {{- if and (or $v.backup.enabled $v.restore.enabled) (eq (empty $v.backup.to) (empty $v.backup.volumeClaim)) }}
   {{- fail "set either backup.to or backup.volumeClaim, as the location of the backups" }}
 {{- end }}
@@ -96,7 +99,7 @@
   {{- fail "ingress.api and ingress.console need different hosts" }}
 {{- end }}
 {{- with $v.networkPolicy }}
-  {{- if not .enabled }}
+  {{- if not (include "reprise.hasPolicy" $) }}
   {{- else if and $api (not .clients) }}
     {{- fail "the NetworkPolicy would block the ingress controller; add it to networkPolicy.clients" }}
   {{- else if and (or $console $v.monitoring.enabled) (not .console) }}

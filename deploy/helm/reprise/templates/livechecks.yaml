@@ -23,7 +23,7 @@
     {{- end }}
   {{- end }}
   {{- if and $running $left }}
-    {{- fail (printf "going from %d to %d replicas can stop partitions, because an earlier removal is not finished: %s; run \"reprise cluster remove\" for that node (with TLS, add --revoke), wait until the others have its replicas, and only then delete its claim" $running $wanted (join ", " $left)) }}
+    {{- fail (printf "going from %d to %d replicas can stop partitions, because an earlier removal is not finished: %s; run \"reprise cluster remove\" for that node, wait until the others have its replicas, and only then delete its claim" $running $wanted (join ", " $left)) }}
   {{- else if gt (len $left) 1 }}
     {{- fail (printf "starting only %d replicas can stop partitions, because more nodes have data: %s; start as many as before, or delete the claims of nodes that \"reprise cluster remove\" has removed" $wanted (join ", " $left)) }}
   {{- end }}

@@ -1,4 +1,4 @@
-{{- if (.Values.networkPolicy).enabled }}
+{{- if include "reprise.hasPolicy" . }}
 {{- $policy := .Values.networkPolicy }}
 {{- $nodes := dict "matchLabels" (include "reprise.nodeLabels" . | fromYaml) | toJson }}
 {{- $all := dict "matchLabels" (include "reprise.instanceLabels" . | fromYaml) | toJson -}}
