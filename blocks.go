@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // Nothing outlives its block. A block that has succeeded first lets the work finish that has begun.
@@ -235,6 +235,5 @@ func (o *Orchestration) endCoroutines(err error) error {
 }
 
 func (o *Orchestration) logLatePanic(p *engine.CoroutinePanic) {
-	f := envelope.SealFailure(o.codec, (&PanicError{Value: p.Value, Stack: p.Stack}).failure())
-	o.Log().Error("coroutine panicked after the orchestrator had returned", "panic", f.Message, "stack", f.Stack)
+	o.Log().Error("coroutine panicked after the orchestrator had returned", private.Text("panic", p.Value), "stack", p.Stack)
 }

@@ -29,7 +29,7 @@ import (
 //
 // The history records each error or panic of a custom codec that an orchestrator sees, as a patch of Reprise's
 // own. That includes decoding in errors.As. A replay returns the recorded error, even if the
-// codec works by then. The recorded text is shortened, or is only "encrypted" with encryption.WithErrors.
+// codec works by then. The recorded text is shortened, or is only "encrypted" with package encryption.
 //
 // errors.Is and errors.As find the codec's own errors. A small value that errors.As finds is recorded if its fields are
 // exported, and are booleans, or strings and integers from the recorded text. For any other value in a network error,

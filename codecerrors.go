@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // ErrTransient is in each error that [Transient] has marked.
@@ -35,8 +36,8 @@ var ErrTransient = NewError(codecs.TransientCode, "transient error")
 //     up no attempt, even with [AtMostOnce]. After another error, the retry policy applies, for at most five attempts.
 //   - An attempt whose output has a transient error keeps the output and its slot, and sends heartbeats. Its timeouts
 //     still apply, and it is lost if its process ends. After another error, it waits 750 ms, and then the output is
-//     lost. While a local activity waits with its output, "reprise why" shows a busy orchestrator, and the log has the
-//     error.
+//     lost. While a local activity waits with its output, "reprise why" shows a busy orchestrator, and the log says
+//     that it waits.
 //   - Heartbeat, Progress, Stream.Write, outbox.Once and a client that gets a result wait after a transient error, until
 //     their context ends. After another error, they fail.
 //   - An entity waits after a transient error, without a time limit.
@@ -107,7 +108,7 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 		if reportPause(ctx, earlier, err); earlier == outputPauses {
 			a := AttemptWithoutKey(ctx)
 			cmp.Or(r.logger, slog.Default()).Warn("an activity has returned, and waits for the codec", "taskhub", string(a.TaskHub),
-				"instance", string(a.Instance), "task", a.TaskID, "error", codecs.NewError(r.codec, "encode the "+outputName, err))
+				"instance", string(a.Instance), "task", a.TaskID, private.Text("error", codecs.NewError(r.codec, "encode the "+outputName, err).Reason))
 		}
 	}}
 	if custom {

@@ -15,7 +15,7 @@ import (
 // errors that it wraps. An error without a code gets the first code among those, so that
 // retry policies see it. If the value of a [CodedError] cannot be encoded, the text says so.
 // Failures have a maximum size; see [history.Failure.Bounded]. It returns nil for nil.
-// The texts are encrypted if the codec does that; see encryption.WithErrors.
+// The texts are encrypted if the codec is from package encryption.
 //
 // FailureOf does not panic. If a method of err or of the codec panics or calls runtime.Goexit,
 // or if err wraps itself, the failure is that of a panic.

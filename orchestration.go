@@ -101,7 +101,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
 	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
 	root.opener = &o.main
-	if envelope.HidesErrors(r.codec) {
+	if envelope.Encrypts(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
 	}
 	cancel := func(err *CanceledError) {

@@ -81,7 +81,7 @@ func (o *Orchestration) Cancel(cause error) {
 	}
 	if cause != nil {
 		err.cause = withoutNotBegun(err.cause)
-		err.Reason, err.secret = err.cause.Error(), envelope.HidesErrors(o.codec)
+		err.Reason, err.secret = err.cause.Error(), envelope.Encrypts(o.codec)
 	}
 	o.cancelScope(o.scope, err)
 }

@@ -18,14 +18,15 @@ func TestDecryptedFieldsOfErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, texts := range []bool{false, true} {
-		c := &envelope.Codec{Keys: keys, Plain: reprise.JSON, Errors: texts}
-		opened := opening(c).failure(&history.Failure{Inner: []*history.Failure{reprise.FailureOf(c, &declined{"visa"})}})
+	c := &envelope.Codec{Keys: keys, Plain: reprise.JSON}
+	onlyFields := &history.Failure{Message: "declined", Data: keys.Seal(history.Payload(`{"Card":"visa"}`))} // as release 0.6 could store it
+	for _, stored := range []*history.Failure{reprise.FailureOf(c, &declined{"visa"}), onlyFields} {
+		opened := opening(c).failure(&history.Failure{Inner: []*history.Failure{stored}})
 		if f := opened.Inner[0]; string(f.Data) != `{"Card":"visa"}` || f.Message != "declined" {
-			t.Errorf("with Errors=%v, the opened failure is %+v", texts, f)
+			t.Errorf("the opened failure is %+v", f)
 		}
 		if f := sealing(c).failure(opened).Inner[0]; !f.Data.Encrypted() {
-			t.Errorf("with Errors=%v, the sealed failure is %+v", texts, f)
+			t.Errorf("the sealed failure is %+v", f)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -167,11 +168,13 @@ func (p *preflight) fail(name string, report replay.Report) {
 	if e, ok := errors.AsType[*history.NondeterminismError](report.Mismatches[0].Err); ok {
 		reason += ", at " + e.Site
 	}
+	summary := reason
 	reason += "; the log of the node has the differences"
 	if n.code.withheld()[name] != reason {
 		for _, m := range report.Mismatches {
 			n.log.Error(message, "name", name, "version", m.Version,
-				"instances", m.Instances, "parked-already", m.Parked, "taskhub", m.TaskHub, "example", m.Example, "error", m.Err, "help", history.BadReleaseRecipe)
+				"instances", m.Instances, "parked-already", m.Parked, "taskhub", m.TaskHub, "example", m.Example, "reason", summary,
+				private.MismatchAttr(m.Err.Error()), "help", history.BadReleaseRecipe)
 		}
 	}
 	n.code.withhold(name, reason)

@@ -27,7 +27,7 @@ func panicBelow(calls int) {
 }
 
 func TestStackOfARetriedPanic(t *testing.T) {
-	codec, err := encryption.FromText("encrypt "+envelope.NewKey(), encryption.WithErrors())
+	codec, err := encryption.FromText("encrypt " + envelope.NewKey())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@
 //
 // "reprise payload-key create payload.key" makes a key file. Give the codec to all nodes and clients:
 //
-//	codec, err := encryption.FromFile("payload.key", encryption.WithErrors())
+//	codec, err := encryption.FromFile("payload.key")
 //	registry := reprise.NewRegistry(reprise.WithCodec(codec))
 //	c, err := client.Dial(addresses, client.WithCodec(codec))
 //
@@ -12,6 +12,15 @@
 //	decrypt KEY # a comment
 //
 // With the line "encrypt nothing", the codec only decrypts. It always decodes payloads that are not encrypted.
+//
+// The codec also encrypts the messages, stacks and fields of errors and panics. Their types and codes stay readable, and
+// errors.Is, errors.As and retry policies work as without it. Text that the cluster writes itself says "encrypted" in
+// place of the message, even for a reader with the key. That applies to "reprise why", "reprise now", timelines, the plan
+// of a rewind or a fork, lists of attempts, waiting and failed signals, the runs of schedules, and the outcome that
+// TellEndTo sends. It also applies to the error that a parent gets for a canceled child, but the cause that this error
+// wraps has its text. A run that is parked for a panic shows only the source line, until it fails.
+//
+// A task hub whose code all encrypts refuses payloads from callers without a key; see docs/develop/encryption.md.
 //
 // Work whose key is missing waits for a node or Go worker that has it:
 //

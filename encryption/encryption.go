@@ -17,22 +17,11 @@ var ErrNoKey = envelope.ErrNoKey
 type Option func(*options)
 
 type options struct {
-	plain  reprise.Codec
-	errors bool
+	plain reprise.Codec
 }
 
-// WithErrors also encrypts the messages and stacks of errors and panics. Their types and codes stay readable.
-// errors.Is, errors.As and retry policies work as before. The fields of an error are encrypted in any case.
-//
-// Text that the cluster writes itself says "encrypted" in place of the message, even for a reader with the key. That
-// applies to its log, "reprise why", "reprise now", timelines, the plan of a rewind or a fork, lists of attempts,
-// waiting and failed signals, the runs of schedules, and the outcome that TellEndTo sends. It also applies to the error
-// that a parent gets for a canceled child, but the cause that this error wraps has its text. A run that is parked for
-// a panic shows only the source line, until it fails.
-func WithErrors() Option { return func(o *options) { o.errors = true } }
-
 // WithCodec sets the codec whose payloads are encrypted. The default is [reprise.JSON]. Use this option instead of
-// a codec that wraps the encrypting one: that would hide the keys from the console, and switch off [WithErrors].
+// a codec that wraps the encrypting one: that would hide the keys from the console, and leave the texts of errors readable.
 func WithCodec(plain reprise.Codec) Option { return func(o *options) { o.plain = plain } }
 
 // FromFile returns a codec with the keys of a file. It reads the file once.
@@ -75,5 +64,5 @@ func newCodec(text string, opts []Option) (reprise.Codec, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &envelope.Codec{Keys: keys, Plain: o.plain, Errors: o.errors}, nil
+	return &envelope.Codec{Keys: keys, Plain: o.plain}, nil
 }

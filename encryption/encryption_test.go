@@ -151,7 +151,7 @@ func (e *declined) Unwrap() error   { return e.Cause }
 func (*declined) ErrorCode() string { return "card.declined" }
 
 func TestErrors(t *testing.T) {
-	c := codecOf(t, "encrypt "+key1, encryption.WithErrors())
+	c := codecOf(t, "encrypt "+key1)
 	errLimit := reprise.NewError("card.limit", "secret limit")
 	original := reprise.NonRetryable(fmt.Errorf("secret order: %w", &declined{"secret card", errLimit}))
 	f := reprise.FailureOf(c, original)
@@ -173,14 +173,14 @@ func TestErrors(t *testing.T) {
 	if err := reprise.ErrorOf(reprise.JSON, f); err.Error() != "encrypted" || !errors.Is(err, errLimit) || !reprise.IsNonRetryable(err) {
 		t.Errorf("without the key: %v", err)
 	}
-	if f := reprise.FailureOf(codecOf(t, "encrypt "+key1), original); f.Message != original.Error() {
-		t.Errorf("without the option: %+v", f)
+	if f := reprise.FailureOf(codecOf(t, "encrypt nothing\ndecrypt "+key1), original); f.Message != original.Error() {
+		t.Errorf("with a key that only decrypts: %+v", f)
 	}
 }
 
 // A saga undoes a step whose output was lost. It learns that from the beginning of the message.
 func TestLostOutputStaysUnclear(t *testing.T) {
-	c := codecOf(t, "encrypt "+key1, encryption.WithErrors())
+	c := codecOf(t, "encrypt "+key1)
 	_, err := reprise.DecodePayload[int](c, `output of activity "a"`, encode(t, c, 4711.5))
 	if f := reprise.FailureOf(c, err); !f.OutcomeUnclear() || f.Message != `output of activity "a": decode int: encrypted` {
 		t.Errorf("got %+v", f)

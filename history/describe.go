@@ -13,8 +13,8 @@ import (
 const describedBytes = 80
 
 // Describe returns one line about the event for people: the ID of a decision, the kind, and
-// what distinguishes it from others of its kind. Tests, logs and the command line print the
-// same line. It does not contain the event's time.
+// what distinguishes it from others of its kind. Tests and the command line print the
+// same line. It may have a payload, so it is not for logs. It does not contain the event's time.
 func Describe(e Event) string {
 	if e.Body == nil {
 		return "(no event)"

@@ -23,7 +23,8 @@ type Span struct {
 	//   - An event begins when it arrives at the execution, and ends when the code takes it.
 	Began, Ended time.Time
 	// Status says how the work ended.
-	Status  Status
+	Status Status
+	// Failure has only a type and a code. Its message is one of the two, because that of the error may quote a payload.
 	Failure *Failure
 	// TaskID and Attempts are the ID of an activity and how many attempts it had.
 	TaskID   int32

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // Tracing creates spans for clients, activities and nodes. It is safe for concurrent use.
@@ -52,7 +52,7 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 		}
 		err := next(ctx, call)
 		if err != nil {
-			span.SetStatus(codes.Error, valid(guard.Text(err)))
+			span.SetStatus(codes.Error, kindOf(err))
 		}
 		return err
 	}
@@ -90,11 +90,14 @@ func (t *Tracing) Activity(next reprise.ActivityHandler) reprise.ActivityHandler
 		outcome := outcomeOf(ctx, err)
 		span.SetAttributes(attribute.String("reprise.outcome", outcome))
 		if outcome == failed {
-			span.SetStatus(codes.Error, valid(guard.Text(err)))
+			span.SetStatus(codes.Error, kindOf(err))
 		}
 		return output, err
 	}
 }
+
+// kindOf returns the code or the type of an error. Its text may quote a payload.
+func kindOf(err error) string { return valid(private.Failure(reprise.FailureOf(nil, err)).Message) }
 
 // errIDs is reported for a provider without [IDs].
 var errIDs = errors.New("otelreprise: spans are not connected, because the tracer provider has another ID generator; create it with sdktrace.WithIDGenerator(otelreprise.IDs{})")

@@ -51,7 +51,7 @@ func TestRefusalHasThePlanOfTheTree(t *testing.T) {
 }
 
 func TestOnlyTheKeyOpensTheInputsOfAPlan(t *testing.T) {
-	codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", encryption.WithErrors())
+	codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
 	if err != nil {
 		t.Fatal(err)
 	}

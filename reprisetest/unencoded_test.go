@@ -50,7 +50,7 @@ func TestAResultThatCannotBeEncodedIsNotRepeated(t *testing.T) {
 
 // Neither encrypted errors nor a long name hide why the activity waits.
 func TestARetryRepeatsAnActivityWhoseResultWasLost(t *testing.T) {
-	hiding, err := encryption.FromText("encrypt "+envelope.NewKey(), encryption.WithErrors())
+	hiding, err := encryption.FromText("encrypt " + envelope.NewKey())
 	succeeds(t, err)
 	for _, options := range [][]reprise.ActivityOption{nil, {reprise.Local()}} {
 		bothWays(t, func(t *testing.T, start starter) {

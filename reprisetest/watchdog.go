@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // watchdog fails the test, and ends the client's calls, when further waiting is of no use.
@@ -252,9 +253,16 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	var text strings.Builder
 	text.WriteString(r.Message)
 	values := map[string]string{}
-	add := func(a slog.Attr) bool {
-		values[a.Key] = a.Value.String()
-		fmt.Fprintf(&text, " %s=%v", a.Key, a.Value)
+	var add func(slog.Attr) bool
+	add = func(a slog.Attr) bool {
+		if a.Value.Kind() == slog.KindGroup {
+			for _, part := range a.Value.Group() {
+				add(part)
+			}
+		} else if a.Key != "" {
+			values[a.Key] = private.Reveal(a.Value) // the payloads of a test are no secret
+			fmt.Fprintf(&text, " %s=%s", a.Key, values[a.Key])
+		}
 		return true
 	}
 	for _, a := range h.attrs {

@@ -28,7 +28,7 @@ func TestSkipsAndCancellationsAreNamed(t *testing.T) {
 		{Facts{Status: history.Canceled, Failure: &history.Failure{Message: "a newer run needs its place"}}, []string{"a newer run needs its place"}},
 		{Facts{Status: history.Canceled, Failure: &history.Failure{Message: history.EncryptedText}}, []string{"If a reason was given"}},
 		{Facts{Causes: []history.Cause{{Kind: history.WaitsForCode, State: history.CodePanicked, Reason: "the orchestrator panicked at pay.go:1: encrypted"}}},
-			[]string{"unless errors are encrypted", "also encrypted ones", "let-fail"}},
+			[]string{"has the stack", "also encrypted ones", "let-fail"}},
 	} {
 		a, err := Explain("default", "a", world{"a": c.facts}.look)
 		for _, want := range c.want {

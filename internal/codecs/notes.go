@@ -51,7 +51,7 @@ func noteOf(c envelope.AnyCodec, key string, err error, panicked bool) string {
 	head := []string{key}
 	if panicked {
 		head = append(head, panicMark)
-	} else if !envelope.HidesErrors(c) && !guard.Endless(err) { // a digest would allow guesses
+	} else if !envelope.Encrypts(c) && !guard.Endless(err) { // a digest would allow guesses
 		all := []error{err}
 		for i := 0; i < len(all); i++ {
 			all = append(all, guard.Unwrap(all[i])...)

@@ -204,7 +204,7 @@ func (e *Error) Error() string { return e.Reason }
 const maxTextBytes = 500
 
 func publicText(c envelope.AnyCodec, err error) string {
-	if envelope.HidesErrors(c) {
+	if envelope.Encrypts(c) {
 		return history.EncryptedText
 	}
 	return history.Shorten(strings.ToValidUTF8(guard.Text(err), "?"), maxTextBytes)

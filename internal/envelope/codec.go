@@ -17,8 +17,6 @@ type AnyCodec interface {
 type Codec struct {
 	Keys  *Keys
 	Plain AnyCodec
-	// Errors is true if the texts of failures are encrypted, too.
-	Errors bool
 }
 
 // Encode implements reprise.Codec.

@@ -11,15 +11,15 @@ import (
 // The message, the stack and the data of a failure go into one envelope, which takes the place of the data. Each
 // follows its length, a uvarint. Types, codes and flags stay readable, so leaders decide on retries without a key.
 
-// HidesErrors reports whether any codec encrypts the texts of failures.
-func HidesErrors(c AnyCodec) bool {
+// Encrypts reports whether any codec is one of ours that encrypts payloads, and with them the texts of failures.
+func Encrypts(c AnyCodec) bool {
 	ours, ok := unscoped(c).(*Codec)
-	return ok && ours.Errors && ours.Keys.encrypts != nil
+	return ok && ours.Keys.encrypts != nil
 }
 
-// SealFailure returns a copy of f with encrypted texts if the codec [HidesErrors], and otherwise f.
+// SealFailure returns a copy of f with encrypted texts if the codec [Encrypts], and otherwise f.
 func SealFailure(c AnyCodec, f *history.Failure) *history.Failure {
-	if !HidesErrors(c) {
+	if !Encrypts(c) {
 		return f
 	}
 	return changed(f, unscoped(c).(*Codec).Keys.encrypts.sealTexts)

@@ -37,7 +37,7 @@ type Activities struct {
 // NewActivities returns an executor for the activities of a registry.
 func NewActivities(registry *reprise.Registry, options Options) *Activities {
 	options.fill()
-	return &Activities{registry: registry, options: options, panics: panicLog{log: options.Logger, places: make(map[string]bool)}}
+	return &Activities{registry: registry, options: options, panics: panicLog{log: options.Logger, codec: registry.Codec(), places: make(map[string]bool)}}
 }
 
 // Names returns the sorted names of the activities.

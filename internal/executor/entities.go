@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // Entities runs the entities of a registry. It implements leader.EntityExecutor. It keeps
@@ -41,7 +42,7 @@ func NewEntities(registry *reprise.Registry, options Options) *Entities {
 	options.fill()
 	return &Entities{
 		registry: registry, options: options, watch: newWatch(options), busy: make(map[entity]*turn),
-		panics: panicLog{log: options.Logger, places: make(map[string]bool)},
+		panics: panicLog{log: options.Logger, codec: registry.Codec(), places: make(map[string]bool)},
 	}
 }
 
@@ -86,7 +87,7 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 	for i, r := range run.Batch().Results {
 		if r.Failure != nil && calls[i].signal {
 			e.options.Logger.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
-				"entity", string(req.Key.Instance), "operation", calls[i].name, "error", r.Failure.Message, "stack", r.Failure.Stack)
+				"entity", string(req.Key.Instance), "operation", calls[i].name, private.FailureAttr(r.Failure))
 		}
 	}
 	return run.Batch(), nil

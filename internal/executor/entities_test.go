@@ -114,8 +114,8 @@ func TestOperations(t *testing.T) {
 	if logged.Len() > 0 {
 		t.Errorf("failures that callers are told of were logged: %s", &logged)
 	}
-	if _, err := e.Operations(t.Context(), operations("1", `!fail "unheard"`)); err != nil || !strings.Contains(logged.String(), "unheard") {
-		t.Errorf("a failed signal is not logged: %v, %s", err, &logged)
+	if _, err := e.Operations(t.Context(), operations("1", `!fail "unheard"`)); err != nil || !strings.Contains(logged.String(), "operation=fail error=") || strings.Contains(logged.String(), "unheard") {
+		t.Errorf("want a line about the failed signal, without its text: %v, %s", err, &logged)
 	}
 }
 

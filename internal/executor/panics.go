@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -18,6 +20,7 @@ import (
 // each failure has the stack. So each place is logged once. It is safe for concurrent use.
 type panicLog struct {
 	log    *slog.Logger
+	codec  reprise.Codec
 	mu     sync.Mutex // guards places
 	places map[string]bool
 }
@@ -32,11 +35,18 @@ func (p *panicLog) add(task contract.ActivityTask, f *history.Failure) {
 	if f == nil || f.Type != history.FailurePanic {
 		return
 	}
-	if p.isNew(task.Name, f) {
+	if f = p.open(f); p.isNew(task.Name, f) {
 		p.log.Error("an activity panicked; further panics at this line are not logged", "activity", task.Name,
-			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID, "attempt", task.Number,
-			"panic", history.Shorten(f.Message, loggedStackBytes), "stack", history.Shorten(f.Stack, loggedStackBytes))
+			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID, "attempt", task.Number, panicAttr(f))
 	}
+}
+
+// open decrypts a failure, for its stack.
+func (p *panicLog) open(f *history.Failure) *history.Failure { return envelope.OpenFailure(p.codec, f) }
+
+// panicAttr describes a panic. Its stack has only functions and source lines, but its value may quote a payload.
+func panicAttr(f *history.Failure) slog.Attr {
+	return slog.Group("", private.Text("panic", history.Shorten(f.Message, loggedStackBytes)), "stack", history.Shorten(f.Stack, loggedStackBytes))
 }
 
 // isNew reports whether the code with a name panics at a place for the first time.
@@ -59,10 +69,9 @@ func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) err
 	if !ok {
 		return err
 	}
-	if e.activities.panics.isNew(req.Name+" "+p.Site, p.Failure) { // an encrypted failure has no stack
+	if f := e.activities.panics.open(p.Failure); e.activities.panics.isNew(req.Name+" "+p.Site, f) {
 		e.options.Logger.Error("an orchestrator panicked; further panics at this line are not logged", "name", req.Name,
-			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance), "at", p.Site,
-			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
+			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance), "at", p.Site, panicAttr(f))
 	}
 	return contract.Because(contract.ErrPanicked, strings.ToValidUTF8(p.Error(), "?"))
 }
@@ -77,10 +86,9 @@ func (e *Entities) reportPanic(req *contract.EntityRequest, operation string, p 
 	if len(p.Sites) > 1 {
 		text += " (called from " + strings.Join(p.Sites[1:], ", ") + ")"
 	}
-	if e.panics.isNew(req.Name+" "+site, p.Failure) {
+	if f := e.panics.open(p.Failure); e.panics.isNew(req.Name+" "+site, f) {
 		e.options.Logger.Error("an operation of an entity panicked; further panics at this line are not logged",
-			"taskhub", string(req.Key.Hub), "entity", string(req.Key.Instance), "operation", operation, "at", site,
-			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
+			"taskhub", string(req.Key.Hub), "entity", string(req.Key.Instance), "operation", operation, "at", site, panicAttr(f))
 	}
 	text = strings.ToValidUTF8(text+": "+history.BriefReason(p.Failure.Message), "?")
 	return reason.OperationPanicked.With().Mark(contract.Because(contract.ErrPanicked, text))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
 	"github.com/reprise-run/reprise/internal/tether"
@@ -173,6 +174,7 @@ func (w *Worker) takeVerdict(o *workerwire.Offer, name string, v workerwire.Verd
 		w.cfg.Log.Error(message, "name", name, "error", v.Reason)
 	}
 	for _, d := range v.Differences {
-		w.cfg.Log.Error(message, "name", name, "version", d.Version, "instances", d.Instances, "example", d.Example, "error", d.Error, "help", history.BadReleaseRecipe)
+		w.cfg.Log.Error(message, "name", name, "version", d.Version, "instances", d.Instances, "example", d.Example, "reason", v.Reason,
+			private.MismatchAttr(d.Error), "help", history.BadReleaseRecipe)
 	}
 }

@@ -147,11 +147,11 @@ var table = []row{
 		{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", "entity"},
 	}},
 	{code: Panicked, label: "panicked", person: true, advice: []Advice{
-		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the stack, unless errors are encrypted"},
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the stack"},
 		{"Or let the run fail. If it uses a saga, that undoes its completed steps. Its status then has the message and the stack, also encrypted ones", "let-fail"},
 	}},
 	{code: OperationPanicked, within: Panicked, person: true, advice: []Advice{
-		{Text: "Run the previous release, or a repaired one, on at least one {host}. The entity continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the whole stack, unless errors are encrypted"},
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. The entity continues there by itself, unless a canary or a withdrawal keeps it from that release. The log of the {host} that ran it has the whole stack"},
 		{"Or let only this operation fail, so that the others can run. The state stays as it is", "let-fail"},
 	}},
 	{code: CodecFails, decodes: true, label: "codec", person: true,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
@@ -44,7 +45,7 @@ type parkedScan struct {
 }
 
 // ParkedMessage is the message with which a leader logs that it has parked an instance. The
-// attributes are instance, name, version and reason. The package reprisetest recognises the line by it.
+// package reprisetest recognises the line by it. Only there does it have the text of the reason.
 const ParkedMessage = "parked instance"
 
 // UnboundLevel is the level of that message if no node has the code. There may be many such
@@ -206,7 +207,8 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 	case p.Cause == partition.CodecFailed && !p.Why.Code.IsOfType(): // that may pass, so it fails no test
 		message = "parked instance until its codec works"
 	}
-	pk.logger.Log(pk.ctx, level, message, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(in.record))
+	pk.logger.Log(pk.ctx, level, message, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version,
+		"code", string(in.record.Parked.WithCode().Why.Code), private.StepsAttr(p.Recorded, p.Decided, p.Site), private.Text("reason", parkedText(in.record)))
 }
 
 // parkedText says why an instance is parked. If its code does not fit, a second line names the ways out.

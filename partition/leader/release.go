@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/reprise-run/reprise/internal/private"
 )
 
 // advance releases the effects of the entries that were applied.
@@ -83,6 +85,7 @@ func (l *loop) release(e *entry) error {
 		}
 	}
 	for _, s := range e.spans {
+		s.Failure = private.Failure(s.Failure)
 		l.cfg.Spans(s)
 	}
 	for _, fn := range e.after {

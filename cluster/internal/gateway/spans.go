@@ -47,8 +47,7 @@ func NewSpans(g *Gateway, workers func(history.TaskHub) []history.Worker) *Spans
 func (s *Spans) Take(span history.Span) {
 	size := 0 // of what has no small bound
 	if f := span.Failure; f != nil {
-		span.Failure = &history.Failure{Type: f.Type, Message: f.Message}
-		size = len(f.Type) + len(f.Message)
+		size = len(f.Type) + len(f.Code) + len(f.Message)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

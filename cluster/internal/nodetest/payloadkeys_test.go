@@ -131,8 +131,8 @@ func (v *vault) ends(ref leader.InstanceRef, codec reprise.Codec) {
 // keyFiles returns a codec with the old key, and one that has moved to the next.
 func keyFiles(t *testing.T) (old, next reprise.Codec) {
 	key := envelope.NewKey()
-	old, errOld := encryption.FromText("encrypt "+key, encryption.WithErrors())
-	next, errNext := encryption.FromText("decrypt "+key+"\nencrypt "+envelope.NewKey(), encryption.WithErrors())
+	old, errOld := encryption.FromText("encrypt " + key)
+	next, errNext := encryption.FromText("decrypt " + key + "\nencrypt " + envelope.NewKey())
 	if err := errors.Join(errOld, errNext); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition"
@@ -36,7 +37,7 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
 	failFirst := func(f *history.Failure) (history.Batch, error) {
-		e.cfg.Log.Warn("failed an operation that no worker can receive", "taskhub", string(work.Hub), "entity", string(req.Key.Instance), "error", f.Message)
+		e.cfg.Log.Warn("failed an operation that no worker can receive", "taskhub", string(work.Hub), "entity", string(req.Key.Instance), private.FailureAttr(f))
 		return history.Batch{State: req.State, Results: []history.OperationResult{{Failure: f}}}, nil
 	}
 	if !utf8.Valid(req.State) {
@@ -96,7 +97,7 @@ func (e *Executor) logFailedSignals(req leader.EntityRequest, results []history.
 	for i, r := range results {
 		if signal, ok := req.Operations[i].Body.(*history.EntityOperationSignaled); ok && r.Failure != nil {
 			e.cfg.Log.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
-				"entity", string(req.Key.Instance), "operation", signal.Operation, "error", r.Failure.Message, "stack", r.Failure.Stack)
+				"entity", string(req.Key.Instance), "operation", signal.Operation, private.FailureAttr(r.Failure))
 		}
 	}
 }

@@ -59,7 +59,7 @@ func attemptWith[In any](input history.Payload, opts ...reprise.RegistryOption) 
 }
 
 func TestAnActivityDropsNoField(t *testing.T) {
-	encrypting, err := encryption.FromText("encrypt "+envelope.NewKey(), encryption.WithErrors())
+	encrypting, err := encryption.FromText("encrypt " + envelope.NewKey())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,7 +105,7 @@ func (a *account[P]) next(in entry) receipt { return receipt(fmt.Sprint(in.Path,
 func (a *account[P]) book(c code, in entry) receipt {
 	c.at(Began, in.Path)
 	if c.order(in.Path).steps[in.Path].has(Fragile) && c.process.release == badRelease {
-		panic("a bug in the entity")
+		panic("a bug in the entity with " + secret)
 	}
 	in.Receipt = a.next(in)
 	a.Entries, a.Padding = append(a.Entries, in), ""

@@ -23,8 +23,8 @@ var (
 	receipts    = reprise.NewStream[receipt]("receipts")
 	passed      = reprise.NewStream[string]("passed") // see [announce]
 
-	errRefused  = reprise.NewError("outcomes.refused", "the service refuses")
-	errBusy     = reprise.NewError("outcomes.busy", "the service is busy")
+	errRefused  = reprise.NewError("outcomes.refused", "the service refuses "+secret)
+	errBusy     = reprise.NewError("outcomes.busy", "the service is busy with "+secret)
 	errNoAnswer = reprise.NewError("outcomes.no_answer", "the service has not answered")
 	errHalfDone = reprise.NewError("outcomes.half_done", "only one of two accounts was changed")
 	errDead     = errors.New("the process is dead")
@@ -35,6 +35,7 @@ type message = reflection.ServerReflectionRequest
 
 // call is the input of an activity.
 type call struct {
+	Card    marked
 	Path    string
 	After   receipt `json:",omitempty"`
 	Time    int64   `json:",omitempty"`
@@ -191,7 +192,7 @@ func (c code) act(ctx context.Context, in call) (r receipt, err error) {
 		return "", err
 	}
 	if s.has(Panics) && q.number == 1 {
-		err = errors.New("a bug in the activity") // for the ledger
+		err = errors.New("a bug in the activity with " + secret) // for the ledger
 		panic(err.Error())
 	}
 	if s.has(Yields) {

@@ -186,7 +186,7 @@ func (b *blows) strikers() []int {
 type codec struct{ trial *trial }
 
 var (
-	errNoKey     = errors.New("the key service is unavailable")
+	errNoKey     = errors.New("the key service is unavailable for " + secret)
 	programInput = regexp.MustCompile(`"(p\d+)[".]`)
 )
 

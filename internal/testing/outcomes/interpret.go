@@ -165,7 +165,7 @@ func (f frame) sequence(o *reprise.Orchestration, steps []Step) (kept []receipt,
 func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error) {
 	f.at(Reached, s.Path)
 	if s.has(Buggy) && f.process.release == badRelease {
-		panic("a bug in the release")
+		panic("a bug in the release with " + secret)
 	}
 	f.seen.of(s.Path).From = o.Now()
 	if s.has(Shielded) {

@@ -23,7 +23,7 @@ const idleLimit = 10 * time.Minute
 const outage = "trouble with the service"
 
 var (
-	errUnavailable = errors.New(outage + ": 503")
+	errUnavailable = errors.New(outage + ": 503 for " + secret)
 	errBrokenOff   = fmt.Errorf("%s: %w", outage, io.ErrUnexpectedEOF)
 )
 

@@ -63,7 +63,9 @@ type trial struct {
 func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		r := &trial{world: &world{t: t, ctx: ctx, with: c.With, log: log}, orders: map[string]*order{}, patience: c.patience(), restored: make(chan struct{})}
+		r := &trial{world: &world{t: t, ctx: ctx, with: c.With}, orders: map[string]*order{}, patience: c.patience(), restored: make(chan struct{})}
+		r.telemetry = &telemetry{t: t}
+		r.log = r.telemetry.watch(log)
 		r.code, r.codec = r.registry, reprise.JSON
 		if c.has(CodecFails) || c.has(CodecOutage) {
 			r.codec = codec{r}
@@ -92,6 +94,7 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 			r.deploy(release2, r.codeHosts()...)
 		}
 		running.Wait()
+		r.checkMetrics()
 		for _, o := range orders {
 			o.addTo(&result)
 		}

@@ -61,6 +61,8 @@ type world struct {
 	exits   sync.WaitGroup // all that ends with a process
 	planned chan struct{}  // has a token during a planned restart
 
+	telemetry *telemetry
+
 	mu       sync.Mutex // guards the fields below, and the fields of hosts and processes
 	troubles []*trouble
 	oldRules bool // for the processes that start from now on
@@ -196,7 +198,7 @@ func (w *world) launchNode(p *process) (err error) {
 	p.members, p.door = &gossip{Membership: w.roster.Process(), self: p.host, nodes: w.nodes}, bufconn.Listen(64<<10)
 	cfg := cluster.Config{
 		Name: name, DataDir: dataDir, APIAddr: name + ":4001", Partitions: 2, BootstrapExpect: nodeCount, Logger: w.log,
-		FS: p.host.disk, Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server",
+		FS: p.host.disk, Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server", Spans: w.telemetry.span,
 		OnFatal: func(err error) { w.t.Errorf("node %s has failed: %v", name, err) },
 		TuneRaft: func(c *raftlog.Config) {
 			c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = raftPace, raftPace, raftPace, raftPace
@@ -256,7 +258,7 @@ func (w *world) connect(from *process) (*client.Client, error) {
 	for _, h := range w.nodes {
 		addresses = append(addresses, h.name+":4001")
 	}
-	return client.Dial(addresses, client.WithPatience(patience), client.WithDialer(func(ctx context.Context, address string) (net.Conn, error) {
+	return client.Dial(addresses, client.WithPatience(patience), client.WithInterceptor(traceHalf), client.WithDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		to := w.processOf(w.nodes[slices.Index(addresses, address)])
 		if to == nil || from.dead() {
 			return nil, net.ErrClosed

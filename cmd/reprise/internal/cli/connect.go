@@ -194,7 +194,7 @@ func PayloadCodec(file string) (reprise.Codec, error) {
 	if file == "" {
 		return reprise.JSON, nil
 	}
-	codec, err := encryption.FromFile(file, encryption.WithErrors())
+	codec, err := encryption.FromFile(file)
 	if err != nil {
 		return nil, Usage("--payload-key: %w", err)
 	}
