@@ -57,6 +57,8 @@ func (c *Client) only(run history.ExecutionID) *Client {
 //
 // The client trusts these addresses. It calls other nodes only if they prove that they belong to the
 // same cluster; see also [WithGivenAddressesOnly].
+//
+// Without an option for a token, the client finds that of an embedded node which the same user runs on this machine.
 func Dial(addresses []string, opts ...Option) (*Client, error) {
 	c := config{hub: history.DefaultTaskHub, codec: reprise.JSON, patience: 10 * time.Second, now: time.Now}
 	for _, opt := range opts {
@@ -78,6 +80,8 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 			return nil, fmt.Errorf("dial: %w", err)
 		}
 		c.dial = append(c.dial, grpc.WithPerRPCCredentials(c.token))
+	default:
+		c.dial = append(c.dial, grpc.WithPerRPCCredentials(new(portTokens)))
 	}
 	s := security{tls: c.tls}
 	if c.tlsFiles != nil {

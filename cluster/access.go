@@ -37,6 +37,7 @@ func (n *Node) openAccess() (err error) {
 		n.log.Warn("every client may do everything, because there is no access file", "api", n.cfg.APIAddr, "certificate needed", !n.cfg.Insecure)
 	}
 	n.access.RefuseCertificates(n.checkRevoked)
+	n.access.OnSignOut(n.tellSignOut)
 	return nil
 }
 

@@ -28,8 +28,8 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
-// Config configures a node. Name and DataDir are needed, and PeerAddr and GossipAddr unless
-// Network and Members are set. With Dev, nothing is needed.
+// Config configures a node. Name and DataDir are needed. With Dev, nothing is needed. A node without PeerAddr and
+// GossipAddr stays alone, and opens no port for other nodes.
 type Config struct {
 	// Name is the node's name. It is unique in its cluster and never changes.
 	Name string
@@ -45,7 +45,7 @@ type Config struct {
 	Dev bool
 
 	// APIAddr is where clients reach the node (host:port). [Start] only tells it to the other
-	// nodes. The caller serves it, or package embedded does.
+	// nodes. The caller serves it, or package embedded does. If it is empty there, only programs of the same user may call.
 	APIAddr string
 	// PeerAddr is where nodes reach each other (TCP).
 	PeerAddr string
@@ -343,8 +343,8 @@ func (c Config) withDefaults() (Config, error) {
 		what, addr string
 		needed     bool
 	}{
-		{"peer address", c.PeerAddr, c.Network == nil},
-		{"gossip address", c.GossipAddr, c.Members == nil},
+		{"peer address", c.PeerAddr, c.Network == nil && !c.alone()},
+		{"gossip address", c.GossipAddr, c.Members == nil && !c.alone()},
 		{"API address", c.APIAddr, false},
 		{"HTTP address", c.HTTPAddr, false},
 	} {
@@ -428,9 +428,8 @@ func validNodeName(name string) error {
 	return nil
 }
 
-// ParkedMessage is the message with which a node logs that it has parked an instance. The
-// attributes are instance, name, version and reason. If no node has the code, the level is
-// [UnboundLevel].
+// ParkedMessage is the message with which a node logs that it has parked an instance. The attributes include
+// instance, name, version, and the code of the reason. If no node has the code, the level is [UnboundLevel].
 const ParkedMessage = leader.ParkedMessage
 
 // UnboundLevel is below the level of everything that production logs.

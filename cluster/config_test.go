@@ -17,6 +17,8 @@ func TestConfig(t *testing.T) {
 		{"strange name", func(c *Config) { c.Name = "a@b" }, false},
 		{"no directory", func(c *Config) { c.DataDir = "" }, false},
 		{"no peer address", func(c *Config) { c.PeerAddr = "" }, false},
+		{"alone", func(c *Config) { c.PeerAddr, c.GossipAddr = "", "" }, true},
+		{"joins without addresses", func(c *Config) { c.PeerAddr, c.GossipAddr, c.Join = "", "", []string{"127.0.0.1:1"} }, false},
 		{"no port", func(c *Config) { c.GossipAddr = "127.0.0.1" }, false},
 		{"open", func(c *Config) { c.PeerAddr = "0.0.0.0:1" }, false},
 		{"open API", func(c *Config) { c.APIAddr = ":1" }, false},

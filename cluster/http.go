@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -146,6 +147,7 @@ const consolePath = "/console"
 // openConsole makes the console, if the node has one. That happens before the HTTP port opens: a page
 // that reconnects to a node must never be told that there is no console.
 func (n *Node) openConsole() error {
+	n.rpc.Handle(methodSignOut, n.handleSignOut) // a program's own pages can have sessions, too
 	if n.cfg.Console == nil {
 		return nil
 	}
@@ -176,7 +178,7 @@ func (n *Node) ConsoleURL() string {
 	if n.servesHTTPS() {
 		scheme = "https://"
 	}
-	return scheme + n.cfg.advertised(net.JoinHostPort(host, port), n.cfg.AdvertiseHTTPAddr, anyHost) + consolePath + "/"
+	return scheme + n.cfg.advertised(net.JoinHostPort(host, port), n.cfg.AdvertiseHTTPAddr, cmp.Or(anyHost, "127.0.0.1")) + consolePath + "/"
 }
 
 // withConsole adds the console to the other pages of the HTTP port. It is no part of [Node.HTTPHandler]:

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -23,6 +24,13 @@ func (n *Node) openNetwork(guard *skewGuard) error {
 		n.net = n.cfg.Network
 		return nil
 	}
+	if n.cfg.alone() {
+		if l := n.data.Record().Layout; l != nil && len(l.Nodes) > 1 {
+			return fmt.Errorf("%w: the cluster has %d nodes, but this one has no addresses for the others; set APIAddr, or PeerAddr and GossipAddr", ErrConfig, len(l.Nodes))
+		}
+		n.net = peer.NewMemory(0).Node(n.self)
+		return nil
+	}
 	listener, err := net.Listen("tcp", n.cfg.PeerAddr)
 	if err != nil {
 		return listenError("peer address", n.cfg.PeerAddr, err)
@@ -40,6 +48,11 @@ func (n *Node) openNetwork(guard *skewGuard) error {
 	n.net = guardedNetwork{TCP: t, Guard: guard}
 	n.closers = append(n.closers, t)
 	return nil
+}
+
+// alone reports whether the configuration has nothing that concerns other nodes.
+func (c Config) alone() bool {
+	return c.PeerAddr == "" && c.GossipAddr == "" && len(c.Join) == 0 && c.BootstrapExpect <= 1 && c.Network == nil && c.Members == nil
 }
 
 // resolve returns where a node listens for its peers: by the membership or, if that does not
@@ -62,8 +75,8 @@ func (n *Node) resolve(name peer.NodeID) (string, bool) {
 
 // openMembership makes the node's membership, unless the configuration has one.
 func (n *Node) openMembership(guard *skewGuard) error {
-	if n.cfg.Members != nil {
-		n.members = local.NewMembers(n.self, n.cfg.Members)
+	if n.cfg.Members != nil || n.cfg.alone() {
+		n.members = local.NewMembers(n.self, cmp.Or[Membership](n.cfg.Members, new(local.Alone)))
 		n.advertise(n.cfg.advertised(n.addrs.gossip, n.cfg.AdvertiseGossipAddr, ""))
 		return nil
 	}

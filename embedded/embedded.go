@@ -41,6 +41,7 @@ type Node struct {
 	console *nodeConsole
 	api     *httpapi.Handler
 	addr    string
+	token   tokenFile
 	// served is closed when the server has ended; err is its error.
 	served chan struct{}
 	err    error
@@ -50,14 +51,18 @@ type Node struct {
 // runs until Stop; ctx limits only the start. Start does not wait for the other nodes of the
 // cluster: Ready does.
 //
-// Name and DataDir are required, unless Dev is set. The default of APIAddr is [client.DefaultAddress]. The
-// defaults of PeerAddr and GossipAddr are the next two ports on the same host. The default of
-// AuditFile is audit.log in DataDir. With TLSCert, TLSKey and TLSCA, clients must use TLS.
-// With HTTPAddr, the node serves the console and the HTTP API there.
+// Name and DataDir are required, unless Dev is set. The defaults of PeerAddr and GossipAddr are the two ports after
+// that of APIAddr, on the same host. The default of AuditFile is audit.log in DataDir. With TLSCert, TLSKey and TLSCA,
+// clients must use TLS. With HTTPAddr, the node serves the console and the HTTP API there.
+//
+// Without APIAddr, the node listens at [client.DefaultAddress]. Unless AccessFile or Insecure is set, that port demands
+// a token, which package client and the command find if the same user runs them. Such a node opens ports for other
+// nodes only if the configuration has a setting for them, such as Join.
 //
 // Errors are those of [cluster.Start], for example [cluster.ErrConfig] and
 // [cluster.ErrPortInUse].
 func Start(ctx context.Context, config cluster.Config, registry *reprise.Registry) (*Node, error) {
+	private := config.APIAddr == "" && config.AccessFile == "" && !config.Insecure
 	config, err := withAddresses(config)
 	if err != nil {
 		return nil, err
@@ -100,7 +105,7 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	}
 	if tls := node.ClientTLS(); tls != nil {
 		options = append(options, client.WithTLS(tls))
-	} else if node.Access().HasFile() {
+	} else if private || node.Access().HasFile() {
 		options = append(options, client.WithToken(node.Access().OwnToken()), onlyHere(own))
 	}
 	c, err := client.Dial([]string{own}, options...)
@@ -114,10 +119,13 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	if api == nil { // the node does not serve it, but the program can
 		api = httpapi.New(node, log)
 	}
-	n := &Node{
-		Node: node, client: c, console: console, api: api, addr: config.APIAddr, served: make(chan struct{}),
-		server: server.New(node, server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}),
+	n := &Node{Node: node, client: c, console: console, api: api, addr: config.APIAddr, served: make(chan struct{})}
+	serving := server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}
+	if private {
+		n.token = writeToken(listener.Addr(), node.Access().OwnToken(), config.DataDir, log)
+		serving.Private = n.token.advice()
 	}
+	n.server = server.New(node, serving)
 	go func() {
 		defer close(n.served)
 		if n.err = n.server.Serve(listener); n.err != nil {
@@ -132,10 +140,16 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	return n, nil
 }
 
+// defaultAddress is a variable for tests.
+var defaultAddress = client.DefaultAddress
+
 // withAddresses sets the default addresses.
 func withAddresses(c cluster.Config) (cluster.Config, error) {
 	if c.APIAddr == "" {
-		c.APIAddr = client.DefaultAddress
+		c.APIAddr = defaultAddress
+		if c.PeerAddr+c.GossipAddr+c.AdvertisePeerAddr+c.AdvertiseGossipAddr == "" && len(c.Join) == 0 && c.BootstrapExpect <= 1 {
+			return c, nil // a port for other nodes would let any program on this machine pass for one
+		}
 	}
 	host, text, err := net.SplitHostPort(c.APIAddr)
 	if err != nil {
@@ -185,9 +199,10 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.api.Stop(ctx)
 	calls, cut := context.WithTimeout(ctx, callPatience)
 	defer cut()
+	removal := n.token.remove()
 	n.server.Stop(calls)
 	<-n.served
-	err := errors.Join(n.err, n.console.close()) // now, so that open pages do not wait for this node
+	err := errors.Join(n.err, removal, n.console.close()) // now, so that open pages do not wait for this node
 	if stopErr := n.Node.Stop(ctx); stopErr != nil {
 		err = errors.Join(err, fmt.Errorf("stop the node: %w", stopErr))
 	}

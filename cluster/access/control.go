@@ -65,6 +65,9 @@ type Control struct {
 	secrets func() [][]byte               // for sessions; nil: none
 	revoked func(*x509.Certificate) error // nil: no certificate is
 
+	signedOut   signedOut
+	tellSignOut func(context.Context, string) error // nil: there are no other nodes
+
 	connections *connections // of clients
 
 	mu   sync.Mutex // guards long, and the token, timer and lapse of each call
@@ -119,7 +122,7 @@ func (c *Control) Sees(ctx context.Context, hub string) bool {
 func (c *Control) RefuseCertificates(revoked func(*x509.Certificate) error) { c.revoked = revoked }
 
 // OwnToken returns a token with which this process may do everything on its own node. No other node
-// knows it, and it ends with the process.
+// accepts it, and it ends with the process.
 func (c *Control) OwnToken() string { return c.own }
 
 // Credentials are what a caller shows.
@@ -130,10 +133,13 @@ type Credentials struct {
 	Certificate *x509.Certificate
 	// Local is set if only programs on the same machine can reach the port.
 	Local bool
+	// Private is set if the port does not trust those programs. It tells them how to get [Control.OwnToken].
+	Private string
 	// Address is where the call comes from.
 	Address string
 
-	until time.Time // the end of the session that holds the token; zero: there is none
+	until   time.Time // the end of the session that holds the token; zero: there is none
+	session string    // its ID
 }
 
 var (
@@ -174,10 +180,12 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 		d = digestOf(cr.Token)
 	}
 	switch {
-	case !cr.until.IsZero() && !time.Now().Before(cr.until):
+	case !cr.until.IsZero() && !time.Now().Before(cr.until), c.signedOut.has(cr.session):
 		return nil, errSessionEnded
 	case cr.Token != "" && d == c.ownDigest:
 		return almighty(nodeNamePrefix + c.cfg.Node), nil
+	case r == nil && cr.Private != "":
+		return nil, fmt.Errorf("%w: %s", ErrUnauthenticated, cr.Private)
 	case r == nil && (cr.Local || c.cfg.Insecure):
 		return anonymousCaller, nil
 	case r == nil:

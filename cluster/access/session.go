@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"time"
@@ -17,6 +18,7 @@ const defaultSession = 8 * time.Hour
 // session is what the browser of a person keeps, encrypted. It holds the token itself, which each request must
 // still pass with. So the keys for sessions give no rights, not even to a removed node.
 type session struct {
+	ID     string      // random
 	Tokens oidc.Tokens // a static token is in ID
 	Began  time.Time
 	Secure bool // the browser uses HTTPS
@@ -35,8 +37,13 @@ func (w Web) openSession(out http.ResponseWriter, r *http.Request, tokens oidc.T
 		return err
 	}
 	admission.End("ok", Subject{})
-	if err := w.Control.setSession(out, r, session{Tokens: tokens, Began: time.Now(), Secure: secure || overHTTPS(r)}); err != nil {
+	if err := w.Control.setSession(out, r, session{ID: newSessionID(), Tokens: tokens, Began: time.Now(), Secure: secure || overHTTPS(r)}); err != nil {
 		return err
+	}
+	if replaced, ok := w.Control.sessionOf(r); ok { // the next sign-out would not end its windows
+		if err := w.Control.endEverywhere(r.Context(), replaced); err != nil {
+			w.Control.log.Warn("could not end the earlier session of a browser on all nodes", "error", err)
+		}
 	}
 	w.recordSession(r, admission.Caller)
 	return nil
@@ -62,7 +69,7 @@ func (w Web) browserCall(out http.ResponseWriter, r *http.Request, need Need) (C
 			c.log.Info("could not refresh a session", "address", call.Address, "error", err, "more", more)
 		}
 	}
-	call.Token, call.until = s.Tokens.ID, s.end
+	call.Token, call.until, call.session = s.Tokens.ID, s.end, s.id()
 	if expiry := s.Tokens.Expiry; !expiry.IsZero() { // so that a forgotten tab does not count as wrong tokens
 		call.until = earlier(s.end, expiry.Add(oidc.Leeway))
 	}
@@ -105,8 +112,8 @@ func (s *session) untilRefresh(ctx context.Context, r *http.Request) (_ context.
 	return ctx, func() { timer.Stop(); end(nil) }
 }
 
-// closeSession signs somebody out. After an error, a copy of the cookies can still get new tokens.
-func (w Web) closeSession(out http.ResponseWriter, r *http.Request) error {
+// closeSession signs somebody out. An error says what is left of the session.
+func (w Web) closeSession(out http.ResponseWriter, r *http.Request) (left error) {
 	w.Control.setParts(out, r, "", 0, isHTTPS(originOf(r)))
 	s, ok := w.Control.sessionOf(r)
 	if !ok {
@@ -114,11 +121,14 @@ func (w Web) closeSession(out http.ResponseWriter, r *http.Request) error {
 	}
 	if caller, err := w.Control.learnCaller(r.Context(), Credentials{Token: s.Tokens.ID}); err == nil {
 		w.recordSession(r, caller)
+		left = w.Control.endEverywhere(r.Context(), s)
 	}
 	if i := s.refresher(w.Control.rules.Load()); i != nil {
-		return i.console.Revoke(r.Context(), s.Tokens)
+		if err := i.console.Revoke(r.Context(), s.Tokens); err != nil {
+			left = errors.Join(left, fmt.Errorf("its refresh token is not revoked: %w", err))
+		}
 	}
-	return nil
+	return left
 }
 
 // recordSession records a sign-in or sign-out. These need no role, so they have the limit of denied calls.

@@ -103,7 +103,7 @@ func (w Web) SignIn(mux *http.ServeMux) {
 	mux.Handle("POST /sign-in", sameOrigin.Handler(http.HandlerFunc(w.takeForm)))
 	mux.Handle("POST /sign-out", sameOrigin.Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if err := w.closeSession(out, r); err != nil {
-			w.show(out, http.StatusOK, signIn{Problem: "This browser is signed out, but its refresh token is not revoked: " + err.Error() + "."})
+			w.show(out, http.StatusOK, signIn{Problem: "This browser is signed out, but " + err.Error() + "."})
 			return
 		}
 		http.Redirect(out, r, "/sign-in", http.StatusSeeOther)

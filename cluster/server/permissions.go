@@ -260,7 +260,7 @@ func callerCredentials(ctx context.Context) access.Credentials {
 // credentialsOf is [callerCredentials] with what the server knows about its port.
 func (s *Server) credentialsOf(ctx context.Context) access.Credentials {
 	c := callerCredentials(ctx)
-	c.Local = !s.beyond.Load()
+	c.Local, c.Private = !s.beyond.Load(), s.private
 	return c
 }
 

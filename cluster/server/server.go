@@ -54,6 +54,9 @@ type Config struct {
 	// Access decides who may do what. Nil: what the backend has, if it is a [cluster.Node]; otherwise
 	// everybody may do everything.
 	Access *access.Control
+	// Private makes a port without an access file demand [access.Control.OwnToken] or a certificate. It is the text that
+	// tells other callers what to do. Empty: a port on loopback demands nothing.
+	Private string
 	// Metrics gets the metrics of the server. Nil: there are none.
 	Metrics prometheus.Registerer
 	// Logger gets internal errors. Nil: slog.Default.
@@ -68,6 +71,7 @@ type Server struct {
 	grpc      *grpc.Server
 	metrics   *metrics
 	access    *access.Control
+	private   string
 	shedder   shedder
 	memory    memory.Budget
 	codec     codec
@@ -90,7 +94,7 @@ func New(b Backend, c Config) *Server {
 	if node, ok := b.(*cluster.Node); ok && c.Access == nil {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
-	s := &Server{backend: b, metrics: newMetrics(), access: c.Access, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
+	s := &Server{backend: b, metrics: newMetrics(), access: c.Access, private: c.Private, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
 	s.memory, s.codec, s.inflating = b.MemoryBudget(), newCodec(), make(chan struct{}, 1)
 	s.codec.answers = s.memory.Answers
 	if c.Metrics != nil {

@@ -45,6 +45,7 @@ func ForProgram(defaults cluster.Config, log io.Writer) (cluster.Config, error) 
 	if err != nil {
 		return cluster.Config{}, err
 	}
+	unname(flags, defaults, &config)
 	if !flags.Changed("log-level") && !flags.Changed("log-format") {
 		config.Logger = cmp.Or(defaults.Logger, slog.Default())
 	}
@@ -52,6 +53,20 @@ func ForProgram(defaults cluster.Config, log io.Writer) (cluster.Config, error) 
 		config.Logger.Warn(text)
 	}
 	return config, nil
+}
+
+// unname takes the server's addresses out again if nobody has named the API's. Package embedded then protects the port.
+func unname(flags *pflag.FlagSet, defaults cluster.Config, c *cluster.Config) {
+	if defaults.APIAddr != "" || flags.Changed("api-addr") {
+		return
+	}
+	c.APIAddr = ""
+	if !flags.Changed("peer-addr") {
+		c.PeerAddr = defaults.PeerAddr
+	}
+	if !flags.Changed("gossip-addr") {
+		c.GossipAddr = defaults.GossipAddr
+	}
 }
 
 // withServerDefaults fills in the defaults of the flags, so that one file makes the same node in both kinds of

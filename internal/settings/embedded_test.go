@@ -19,6 +19,7 @@ import (
 func TestProgramsFollowEachSettingOrRefuseIt(t *testing.T) {
 	t.Setenv("REPRISE_NAME", "n1")
 	t.Setenv("REPRISE_DATA_DIR", "data")
+	t.Setenv("REPRISE_API_ADDR", "127.0.0.1:4001") // otherwise a program protects the port
 	t.Setenv("REPRISE_HTTP", "127.0.0.1:4004")
 	var s Node
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
