@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/sameinput"
 )
@@ -17,7 +18,7 @@ func (r *Registry) Inputs() history.Inputs {
 	defer r.mu.Unlock()
 	return history.Inputs{
 		Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators),
-		Messages: declaredMessages.Describe(!isCustom(r.codec)), Checked: true,
+		Messages: declaredMessages.Describe(!isCustom(r.codec)), Checked: true, Encrypts: envelope.Encrypts(r.codec),
 	}
 }
 

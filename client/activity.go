@@ -16,6 +16,7 @@ import (
 // [reprise.AttemptInfo.Token] for the token. It returns when the result is committed. The
 // error is [ErrStale] if the activity has finished, or has a newer attempt.
 func CompleteActivity[T any](ctx context.Context, c *Client, token string, result T) error {
+	ctx = noteRaw[T](ctx)
 	payload, err := c.encode(result, "result of an activity")
 	if err != nil {
 		return err
@@ -37,6 +38,7 @@ func FailActivity(ctx context.Context, c *Client, token string, failure error) e
 // progress for the next attempt; see [reprise.Heartbeat]. It returns when the progress is
 // committed. Errors: see [CompleteActivity].
 func HeartbeatActivity[T any](ctx context.Context, c *Client, token string, progress T) error {
+	ctx = noteRaw[T](ctx)
 	payload, err := c.encode(progress, "progress of an activity")
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
@@ -298,6 +299,9 @@ func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Ti
 	}
 	if c.borrowed || reprise.AttemptWithoutKey(ctx).TaskHub != "" {
 		md = append(md, "reprise-by-activity", "true")
+	}
+	if c.plainOnPurpose(ctx) {
+		md = append(md, wire.PlainOnPurpose, "true")
 	}
 	if c.run != "" {
 		md = append(md, "reprise-execution", string(c.run))

@@ -76,18 +76,6 @@ func opening(c *envelope.Codec) conversion {
 	return conversion{c.Keys.OpenIfPossible, c.OpenWithFields}
 }
 
-// holdsPayload reports whether a field of bytes is a payload. Others have positions, rows of backups, or the reason
-// for a termination, which nodes put into their own texts.
-func holdsPayload(f protoreflect.FieldDescriptor) bool {
-	switch f.Name() {
-	case "input", "new_input", "result", "data", "progress", "state", "serialized_state", "custom_status":
-		return true
-	case "output":
-		return f.ContainingMessage().Name() != "TerminateRequest"
-	}
-	return false
-}
-
 func (c conversion) apply(m protoreflect.Message) {
 	if details, ok := m.Interface().(*durabletask.TaskFailureDetails); ok {
 		converted := wire.FromFailure(c.failure(wire.Failure(details)))
@@ -105,10 +93,10 @@ func (c conversion) apply(m protoreflect.Message) {
 		case f.Message() != nil:
 			if value, ok := v.Message().Interface().(*wrapperspb.BytesValue); !ok {
 				c.apply(v.Message())
-			} else if holdsPayload(f) {
+			} else if wire.HoldsPayload(f) {
 				value.Value = c.payload(value.Value)
 			}
-		case f.Kind() == protoreflect.BytesKind && holdsPayload(f):
+		case f.Kind() == protoreflect.BytesKind && wire.HoldsPayload(f):
 			m.Set(f, protoreflect.ValueOfBytes(c.payload(v.Bytes())))
 		}
 		return true

@@ -31,6 +31,7 @@ func (c *Client) RetryNow(ctx context.Context, id history.InstanceID, task int32
 // attempt runs, its context is canceled and its result is ignored. The error is [ErrStale] if the
 // activity is not pending.
 func Resolve[T any](ctx context.Context, c *Client, id history.InstanceID, task int32, result T) error {
+	ctx = noteRaw[T](ctx)
 	payload, err := c.encode(result, "result of an activity")
 	if err != nil {
 		return err

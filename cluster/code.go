@@ -266,7 +266,7 @@ func (n *Node) hostsOfCalls() (all []calls.Host) {
 	nodes, own := n.members.Infos(), ownNames()
 	nodes[n.self] = local.NodeInfo{
 		Labels: n.cfg.Labels, Program: programOf(n.cfg), EntityCode: n.code.entityCode, Inputs: n.code.inputs,
-		Activities: n.code.Activities(), Orchestrations: n.code.Orchestrations(), WithheldNames: slices.Collect(maps.Keys(n.code.withheld())),
+		Entities: n.code.Entities(), Activities: n.code.Activities(), Orchestrations: n.code.Orchestrations(), WithheldNames: slices.Collect(maps.Keys(n.code.withheld())),
 	}
 	withWithheld := func(names, withheld []string) []string {
 		withheld = slices.DeleteFunc(slices.Clone(withheld), func(name string) bool { return history.WorkOf("", name, "").Kind == history.EntityWork })
@@ -281,14 +281,14 @@ func (n *Node) hostsOfCalls() (all []calls.Host) {
 		all = append(all, calls.Host{
 			Node: string(name), Code: i.EntityCode, Release: history.ReleaseName(i.Program), Labels: i.Labels, Inputs: i.Inputs,
 			Activities: ofUser(i.Activities, history.ActivityWork), Orchestrators: ofUser(withWithheld(i.Orchestrations, i.WithheldNames), history.OrchestratorWork),
-			Stopping: n.members.SaidLeaving(name) || n.drains.has(name),
+			Entities: ofUser(i.Entities, history.EntityWork), Stopping: n.members.SaidLeaving(name) || n.drains.has(name),
 		})
 	}
 	for _, w := range n.directory.GoWorkers() {
 		if !n.drains.has(peer.NodeID(w.Node)) { // it is about to connect to another node
 			all = append(all, calls.Host{
 				Hub: w.Hub, Code: w.Go.Code, Release: history.ReleaseName(w.Go.Program), Labels: w.Go.Labels, Inputs: w.Go.Inputs,
-				Activities: w.Names[history.ActivityWork], Stopping: w.Go.Stopping,
+				Activities: w.Names[history.ActivityWork], Entities: w.Names[history.EntityWork], Stopping: w.Go.Stopping,
 				Orchestrators: withWithheld(w.Names[history.OrchestratorWork], slices.Collect(maps.Keys(w.Go.Withheld))),
 			})
 		}

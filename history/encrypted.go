@@ -16,6 +16,9 @@ const EncryptedText = "encrypted"
 // Encrypted reports whether package encryption has encrypted the payload.
 func (p Payload) Encrypted() bool { return bytes.HasPrefix(p, []byte(EncryptedPrefix)) }
 
+// IsPlain reports whether the payload has a value, and is not encrypted. SDKs send null if there is none.
+func (p Payload) IsPlain() bool { return len(p) > 0 && !p.Encrypted() && string(p) != "null" }
+
 // FailureNoKey is not a failure: the node lacks the key for the input of an activity, its codec has a transient error,
 // or its code would drop a field. It has not called the function. The attempt does not count, and is repeated whatever
 // the retry policy says.

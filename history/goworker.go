@@ -54,6 +54,8 @@ type Inputs struct {
 	Messages map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Checked is set if the code refuses an input of which it would drop a field.
 	Checked bool `msgpack:",omitempty" json:",omitempty"`
+	// Encrypts is set if its codec is from package encryption, and has a key that encrypts.
+	Encrypts bool `msgpack:",omitempty" json:",omitempty"`
 }
 
 // BindsInGo reports whether the worker is a Go worker that has code of this kind and name.

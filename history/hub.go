@@ -27,6 +27,8 @@ type HubSettings struct {
 	// KeepExecutions is how many earlier executions an instance keeps when it continues as new, up to
 	// [MaxKeepExecutions]. 0: their histories are deleted, unless they have a [StepToCheck].
 	KeepExecutions int `json:"keepExecutions,omitempty"`
+	// AcceptPlain accepts payloads that are not encrypted from callers without a key, although all code encrypts.
+	AcceptPlain bool `json:"acceptPlain,omitempty"`
 	// Canary has calls of its own. A change of the other settings ignores it.
 	Canary Canary `json:"canary,omitzero"`
 }
@@ -85,6 +87,7 @@ const (
 	HubStoredBytes          HubField = "stored_bytes"
 	HubConcurrentActivities HubField = "concurrent_activities"
 	HubKeepExecutions       HubField = "keep_executions"
+	HubAcceptPlain          HubField = "accept_plain"
 )
 
 // With returns the settings with some fields of others.

@@ -55,7 +55,7 @@ func (w *Worker) declareOnly(ctx context.Context) error {
 }
 
 func (w *Worker) hub() declared.Hub {
-	schedules := w.client.Schedules()
+	schedules := w.client.UsingCodec(w.registry.Codec()).Schedules() // with its keys, the task hub accepts a raw input
 	return declared.Hub{
 		Name: w.client.TaskHubName(),
 		Get: func(ctx context.Context, name string) (schedule.View, bool, error) {

@@ -150,8 +150,10 @@ type TaskHubSettings struct {
 	RetainEntities *durationpb.Duration `protobuf:"bytes,32,opt,name=retain_entities,json=retainEntities,proto3" json:"retain_entities,omitempty"`
 	// keep_executions is how many earlier executions an instance keeps when it continues as new, at most 10.
 	KeepExecutions int64 `protobuf:"varint,33,opt,name=keep_executions,json=keepExecutions,proto3" json:"keep_executions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// accept_plain accepts payloads that are not encrypted from callers without a key, although all code encrypts.
+	AcceptPlain   bool `protobuf:"varint,36,opt,name=accept_plain,json=acceptPlain,proto3" json:"accept_plain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskHubSettings) Reset() {
@@ -266,6 +268,13 @@ func (x *TaskHubSettings) GetKeepExecutions() int64 {
 		return x.KeepExecutions
 	}
 	return 0
+}
+
+func (x *TaskHubSettings) GetAcceptPlain() bool {
+	if x != nil {
+		return x.AcceptPlain
+	}
+	return false
 }
 
 type GetTaskHubRequest struct {
@@ -1080,7 +1089,7 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x05ended\x18\x05 \x01(\x03R\x05ended\x12\x18\n" +
 	"\adeleted\x18\x06 \x01(\bR\adeleted\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12*\n" +
-	"\x06canary\x18\b \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\xa0\x05\n" +
+	"\x06canary\x18\b \x01(\v2\x12.reprise.v1.CanaryR\x06canary\"\xc3\x05\n" +
 	"\x0fTaskHubSettings\x12D\n" +
 	"\x10retain_completed\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0fretainCompleted\x12>\n" +
 	"\rretain_failed\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fretainFailed\x12B\n" +
@@ -1094,7 +1103,8 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\n" +
 	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\x12B\n" +
 	"\x0fretain_entities\x18  \x01(\v2\x19.google.protobuf.DurationR\x0eretainEntities\x12'\n" +
-	"\x0fkeep_executions\x18! \x01(\x03R\x0ekeepExecutionsJ\x04\b\x1f\x10 J\x04\b\"\x10#R\x15park_nondeterministicR\aedition\"\x13\n" +
+	"\x0fkeep_executions\x18! \x01(\x03R\x0ekeepExecutions\x12!\n" +
+	"\faccept_plain\x18$ \x01(\bR\vacceptPlainJ\x04\b\x1f\x10 J\x04\b\"\x10#R\x15park_nondeterministicR\aedition\"\x13\n" +
 	"\x11GetTaskHubRequest\";\n" +
 	"\x12GetTaskHubResponse\x12%\n" +
 	"\x03hub\x18\x01 \x01(\v2\x13.reprise.v1.TaskHubR\x03hub\"\x15\n" +

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,7 @@ func (h *Handler) heartbeat(ctx context.Context, c *call) (answer, error) {
 		Progress json.RawMessage `json:"progress"`
 	}
 	token, err := c.bodyWithToken(&body, &body.Token)
-	if err != nil {
+	if err = cmp.Or(err, c.checkPlain(history.Payload(body.Progress))); err != nil {
 		return answer{}, err
 	}
 	return answerAttempt(h.node.HeartbeatActivity(ctx, leader.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
@@ -48,6 +49,9 @@ func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
 	for _, item := range body.Items {
 		req.Items = append(req.Items, history.Payload(item))
 	}
+	if err := c.checkPlain(req.Items...); err != nil {
+		return answer{}, err
+	}
 	return answerAttempt(h.node.WriteActivityStream(ctx, req))
 }
 
@@ -56,7 +60,7 @@ const maxWriteBodyBytes = history.MaxWrittenBytes + 4*history.MaxTokenBytes
 
 // bodyWithToken decodes the body. text is its field with the token, whose instance becomes that of the call.
 func (c *call) bodyWithToken(body any, text *string) (token history.AttemptToken, err error) {
-	data, err := c.jsonBody()
+	data, err := c.validJSON()
 	if err != nil {
 		return token, err
 	}

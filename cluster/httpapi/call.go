@@ -12,10 +12,12 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
@@ -34,10 +36,11 @@ type call struct {
 	about   access.Subject     // for the audit log
 
 	// These are set when the caller is admitted.
-	body     []byte
-	out      http.ResponseWriter // for a route that sends its answer itself
-	admitted context.Context     // has no time limit
-	release  func()              // gives the memory of a large body back
+	body         []byte
+	out          http.ResponseWriter // for a route that sends its answer itself
+	admitted     context.Context     // has no time limit
+	release      func()              // gives the memory of a large body back
+	refusesPlain func(history.TaskHub) bool
 }
 
 // emptyKey stands in a path for the empty key of an entity.
@@ -154,8 +157,22 @@ func (c *call) saysJSON() bool {
 // takesText reports whether the body stands for a string. Otherwise it is JSON.
 func (c *call) takesText() bool { return c.ref.ID.IsEntity() && !c.saysJSON() }
 
-// jsonBody returns the body, which must be JSON or empty.
+// checkPlain refuses payloads if the code of the task hub encrypts. This API never does.
+func (c *call) checkPlain(payloads ...history.Payload) error {
+	if slices.ContainsFunc(payloads, history.Payload.IsPlain) && c.refusesPlain(c.ref.Hub) {
+		return cluster.PlainRefusal(c.ref.Hub)
+	}
+	return nil
+}
+
+// jsonBody returns the body as a payload. It must be JSON or empty.
 func (c *call) jsonBody() (history.Payload, error) {
+	body, err := c.validJSON()
+	return body, cmp.Or(err, c.checkPlain(body))
+}
+
+// validJSON returns the body, which must be JSON or empty.
+func (c *call) validJSON() (history.Payload, error) {
 	body := bytes.TrimSpace(c.body)
 	if len(body) == 0 {
 		return nil, nil

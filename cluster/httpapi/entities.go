@@ -60,7 +60,11 @@ func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
 	req := leader.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace()}
 	if c.takesText() {
 		req.Input = textPayload(string(c.body))
-	} else if req.Input, err = c.jsonBody(); err != nil {
+		err = c.checkPlain(req.Input)
+	} else {
+		req.Input, err = c.jsonBody()
+	}
+	if err != nil {
 		return answer{}, err
 	}
 	return h.sendSignal(ctx, c, req)

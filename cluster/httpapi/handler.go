@@ -133,7 +133,7 @@ func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answe
 		return answer{}, err
 	}
 	defer h.memory.Calls.Give(taken)
-	c.admitted, c.out = ctx, w
+	c.admitted, c.out, c.refusesPlain = ctx, w, h.node.RefusesPlain
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	a, err := c.route.serve(h, ctx, c)

@@ -291,7 +291,9 @@ func (s *Server) do(ctx context.Context, log *slog.Logger, call access.Call, req
 	}
 	ctx, admission, err := s.access.Admit(ctx, call)
 	if err == nil {
-		answer, err = handle(ctx)
+		if err = s.checkPlain(ctx, &call, req); err == nil {
+			answer, err = handle(ctx)
+		}
 	} else if errors.Is(err, oidc.ErrExpired) {
 		s.noteRefusedAnswer(ctx, log, call.Method, req, err)
 	}

@@ -31,6 +31,8 @@ var Table = []Setting{
 		Help: "for how long idle entities stay; then they are deleted with their states, and not archived"},
 	{Name: "keep_executions", Field: "KeepExecutions",
 		Help: "how many earlier executions an instance keeps when it continues as new, at most 10; 0: none"},
+	{Name: "accept_plain", Field: "AcceptPlain",
+		Help: "store payloads from callers without the payload key, such as webhooks, although all code of the task hub encrypts"},
 }
 
 // In returns the field of the setting in a *history.HubSettings. That package imports this one.

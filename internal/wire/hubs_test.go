@@ -27,13 +27,13 @@ func TestEachHubSettingHasItsWireField(t *testing.T) {
 	all := history.HubSettings{
 		Retain:  history.Retention{Completed: 1, Failed: 2, Canceled: 3, Terminated: 4, Entities: 5},
 		Limits:  history.HubLimits{StartsPerSecond: 6, OpenInstances: 7, StoredBytes: 8, ConcurrentActivities: 9},
-		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10,
+		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10, AcceptPlain: true,
 	}
 	d := durationpb.New
 	sent := &reprisev1.TaskHubSettings{
 		RetainCompleted: d(1), RetainFailed: d(2), RetainCanceled: d(3), RetainTerminated: d(4), RetainEntities: d(5),
 		StartsPerSecond: 6, OpenInstances: 7, StoredBytes: 8, ConcurrentActivities: 9,
-		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10,
+		Archive: "/a", EncryptTo: "age1", KeepExecutions: 10, AcceptPlain: true,
 	}
 	protectHub(sent)
 	if !proto.Equal(FromHubSettings(all), sent) || HubSettings(sent) != all {

@@ -91,7 +91,7 @@ func (r *Router) Run() {
 func (r *Router) encode() ([]byte, error) {
 	s := stored{Version: fileVersion}
 	for _, c := range r.index.Load().codes {
-		if !c.final && c.Node != r.cfg.Self && len(c.Activities)+len(c.Orchestrators) > 0 {
+		if !c.final && c.Node != r.cfg.Self && len(c.Activities)+len(c.Orchestrators)+len(c.Entities) > 0 {
 			s.Codes = append(s.Codes, storedCode{c.Host, c.gone})
 		}
 	}

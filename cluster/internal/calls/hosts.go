@@ -38,6 +38,7 @@ type Host struct {
 	Labels        map[string]string
 	// The names are sorted, and without those of the cluster's own code. They include those that wait for preflight.
 	Activities, Orchestrators []string
+	Entities                  []string `json:",omitempty"` // only those that have passed preflight
 	Inputs                    history.Inputs
 	Stopping                  bool
 }
@@ -101,7 +102,8 @@ type index struct {
 	codes      map[codeKey]*code
 	byID       map[uint64]*code
 	activities map[activityKey]*activity
-	several    bool // of any activity
+	several    bool                     // of any activity
+	encrypts   map[history.TaskHub]bool // see [encryptingHubs]
 	// withMessages has the orchestrators of the code that declares fields of messages.
 	withMessages map[string]bool
 	newFields    sync.Map // the answers of [Router.NewFields], by [reader]
@@ -217,6 +219,7 @@ func (r *Router) planChange(codes map[codeKey]*code) {
 
 func newIndex(codes map[codeKey]*code) *index {
 	x := &index{codes: codes, byID: make(map[uint64]*code), activities: make(map[activityKey]*activity), withMessages: make(map[string]bool)}
+	x.encrypts = encryptingHubs(slices.Collect(maps.Values(codes)))
 	for _, c := range codes {
 		for _, name := range c.Orchestrators {
 			x.withMessages[name] = x.withMessages[name] || len(c.Inputs.Messages) > 0

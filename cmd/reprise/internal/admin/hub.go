@@ -153,6 +153,8 @@ func settingFlags(s *history.HubSettings, encryptTo *[]string) *pflag.FlagSet {
 			f.Var((*retentionTime)(to), name, row.Help)
 		case *int64:
 			f.Var((*settings.ByteSize)(to), name, row.Help)
+		case *bool:
+			f.BoolVar(to, name, false, row.Help)
 		case *int:
 			f.IntVar(to, name, 0, row.Help)
 		case *string:
@@ -274,6 +276,7 @@ type hubJSON struct {
 	StoredBytes          int64    `json:"storedBytes"`
 	ConcurrentActivities int      `json:"concurrentActivities"`
 	KeepExecutions       int      `json:"keepExecutions,omitempty"`
+	AcceptPlain          bool     `json:"acceptPlain,omitempty"`
 }
 
 func newHubJSON(h client.TaskHub) hubJSON {
@@ -284,7 +287,7 @@ func newHubJSON(h client.TaskHub) hubJSON {
 		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated), RetainEntities: stays(keep.Entities),
 		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
 		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities,
-		KeepExecutions: h.Settings.KeepExecutions,
+		KeepExecutions: h.Settings.KeepExecutions, AcceptPlain: h.Settings.AcceptPlain,
 	}
 }
 
@@ -308,6 +311,9 @@ func printHubs(p *cli.Program, output string, hubs []client.TaskHub) error {
 		}
 		if n := h.Settings.KeepExecutions; n > 0 {
 			name += fmt.Sprintf(" (keeps earlier executions: %d)", n)
+		}
+		if h.Settings.AcceptPlain {
+			name += " (accepts plain payloads)"
 		}
 		if stay := h.Settings.Retain.Entities; stay > 0 {
 			name += " (idle entities stay " + stays(stay) + ")"
