@@ -101,16 +101,16 @@ func TestObjectStorage(t *testing.T) {
 	hubs := []string{"azblob", "s3"} // named after the stores of their archives
 	for i, by := range []command{with("AZURE_STORAGE_CONNECTION_STRING=" + connection), with("AZURE_STORAGE_KEY=", "AZURE_STORAGE_SAS_TOKEN="+signature)} {
 		succeeds(c.run(t, "start", "hello", "--task-hub", hubs[i], "--id", "order", "--input", `["Tokyo"]`, "--wait"))
-		if r := ask[backup.Report](t, by, "backup", "--to", place, "--keep", "1"); len(r.Deleted) != i {
+		if r := ask[backup.Report](t, by, "backup", "--plain", "--to", place, "--keep", "1"); len(r.Deleted) != i {
 			t.Errorf("backup %d: %+v", i, r)
 		}
 	}
-	with("AZURE_STORAGE_KEY=d3Jvbmc=").run(t, "backup", "--to", place).want(t, 7, "", "AZURE_STORAGE_KEY")
-	c.run(t, "backup", "--to", "azblob://other").want(t, 7, "", "create the container")
+	with("AZURE_STORAGE_KEY=d3Jvbmc=").run(t, "backup", "--plain", "--to", place).want(t, 7, "", "AZURE_STORAGE_KEY")
+	c.run(t, "backup", "--plain", "--to", "azblob://other").want(t, 7, "", "create the container")
 
 	n.kill(t)
 	must(os.RemoveAll(n.dir))
-	succeeds(c.run(t, "restore", "--from", place, "--name", n.name, "--data-dir", n.dir))
+	succeeds(c.run(t, "restore", "--resume", "--from", place, "--name", n.name, "--data-dir", n.dir))
 	n.start(t)
 
 	c.run(t, "hub", "set", "--archive", "ftp://box").want(t, 5, "", "azblob://CONTAINER")

@@ -204,7 +204,7 @@ cp starts starts-before-backup
 REPRISE_TOKEN_FILE=backup.token admin backup --to backups --keep 7 --encrypt-to "$(age-keygen -y backup.key)"
 admin backup verify backups --identity backup.key
 if grep -rl order- backups; then echo "the backup has IDs in plain text" >&2; exit 1; fi
-on r1 reprise restore --from backups --identity backup.key --name n1 --data-dir /var/lib/reprise --paused
+on r1 reprise restore --from backups --identity backup.key --name n1 --data-dir /var/lib/reprise
 for i in 1 2 3; do start_node "r$i" "second/n$i" effects-after-restore; done
 scrape n1 n{3..6} r{1..3}
 restored() { REPRISE_ADDRESS=r1.example.org:4001 REPRISE_TLS_CA=ca.crt "$@"; }
