@@ -141,6 +141,7 @@ var reasons = map[string]answer{
 	"too-large":       {err: ErrTooLarge},
 	"invalid":         {err: ErrInvalid},
 
+	"other-cluster":      {err: ErrOtherCluster},
 	"other-orchestrator": {err: ErrOtherOrchestrator},
 	"other-input":        {err: ErrOtherInput},
 	"already-ran":        {err: ErrAlreadyRan},

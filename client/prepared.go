@@ -131,6 +131,20 @@ type Receipt struct {
 	// Sent is the time of the first attempt. Store it before that attempt. A refusal stays the answer for
 	// this time; with a later one, the request is tried again.
 	Sent time.Time
+	// Cluster, if it is set, makes any other cluster refuse the request with [ErrOtherCluster]. A restored cluster has
+	// a new ID, so the sender learns that earlier requests may be lost before a later one overtakes them.
+	Cluster string
+}
+
+// ErrOtherCluster: the cluster is not that of [Receipt].Cluster. It has done nothing.
+var ErrOtherCluster = fmt.Errorf("%w: the request is for another cluster", ErrRefused)
+
+// ClusterID returns the ID of the cluster that answers now. Unlike [Client.Cluster], it needs no role. Nodes of old
+// releases may answer with an empty ID.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	what := c.general("cluster-id", "ask for the ID of the cluster")
+	m, err := ask(ctx, c, what, reprisev1.NewRepriseServiceClient, reprisev1.RepriseServiceClient.GetRoutes, &reprisev1.GetRoutesRequest{})
+	return m.GetClusterId(), err
 }
 
 // Deliver sends a prepared request to its task hub, and returns when it is committed. A repetition with the same
@@ -152,7 +166,8 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
 	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
-		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10))
+		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10),
+			"reprise-cluster", r.Cluster)
 		return conn.Invoke(ctx, method, req, reply, opts...)
 	})
 }

@@ -31,6 +31,7 @@ var isDue = fmt.Sprintf(`(attempts = 0 OR due - $1 NOT BETWEEN 1 AND %d)`, 2*lon
 
 // delivery is the first rows of an instance, which a relay has claimed.
 type delivery struct {
+	to      *target // when the rows were found
 	rows    []*claimed
 	bytes   int
 	until   int64 // the end of the claim
@@ -62,7 +63,7 @@ func (d *delivery) awaited() []int64 {
 // attempt. It also returns the rows for which there was no room.
 func (s session) claim(found []int64, places, bytes int) (begun []*delivery, left []int64, err error) {
 	now := s.now()
-	heads, err := s.idsAmong(found, `SELECT id FROM {rows} WHERE id {ids} AND refused <> 1 AND `+isDue+`
+	heads, err := s.idsAmong(found, `SELECT id FROM {rows} WHERE id {ids} AND `+isWaiting+` AND `+isDue+`
 		ORDER BY id LIMIT $2`+s.either(` FOR UPDATE SKIP LOCKED`, ``), now.UnixMilli(), places)
 	if err != nil || len(heads) == 0 {
 		return nil, nil, err
@@ -118,6 +119,8 @@ func (b *Outbox) judge(ctx context.Context, d *delivery, c *claimed) {
 	case errors.Is(d.failure, reprise.ErrNoQueue) && c.attempts < noQueueAttempts:
 		// The program that declares the queue may be starting. The cluster repeats its refusal unless the time is later.
 		c.receipt.Sent = c.receipt.Sent.Add(time.Millisecond)
+	case errors.Is(d.failure, client.ErrOtherCluster):
+		chans.Signal(b.lost)
 	case isFinal(d.failure):
 		b.log.Error("the cluster refused a row of the outbox", "table", b.table, "row", c.id, "error", d.failure)
 		d.refused = true
@@ -133,11 +136,11 @@ func (b *Outbox) judge(ctx context.Context, d *delivery, c *claimed) {
 	chans.Sleep(ctx, failureRest)
 }
 
-// record deletes the rows that have arrived, and ends the claims on the others. It may be repeated.
+// record keeps the rows that have arrived, and ends the claims on the others. It may be repeated.
 func (s session) record(ended []*delivery) error {
 	var arrived []int64
 	var receipts strings.Builder
-	for _, d := range ended {
+	for i, d := range ended {
 		for _, c := range d.rows[:d.arrived] {
 			arrived = append(arrived, c.id)
 			receipts.WriteString(c.receipt.ID + " ")
@@ -145,9 +148,17 @@ func (s session) record(ended []*delivery) error {
 		if err := s.release(d); err != nil {
 			return err
 		}
+		if i+1 < len(ended) && ended[i+1].to == d.to {
+			continue
+		}
+		// A database that has lost commits may have given an ID to another row.
+		err := s.among(arrived, nil, `UPDATE {rows} SET refused = $2, reason = $3 WHERE id {ids} AND refused + 0 < $4
+			AND `+s.either("strpos", "instr")+`($1, receipt) > 0`, receipts.String(), groupOf(d.to.cluster), d.to.cluster, firstGroup)
+		if arrived = nil; err != nil {
+			return err
+		}
 	}
-	// A database that has lost commits may have given an ID to another row.
-	return s.among(arrived, nil, `DELETE FROM {rows} WHERE id {ids} AND `+s.either("strpos", "instr")+`($1, receipt) > 0`, receipts.String())
+	return nil
 }
 
 // release ends the claims on the rows of a delivery that have not arrived.
@@ -162,7 +173,7 @@ func (s session) release(d *delivery) error {
 				s.retries = append(s.retries, retry{c.id, d.retryAt})
 			}
 		}
-		if err := s.query(nil, `UPDATE {rows} SET reason = $4, `+change+` WHERE id = $1 AND attempts = $2 AND due = $3`, args...); err != nil {
+		if err := s.query(nil, `UPDATE {rows} SET reason = $4, `+change+` WHERE id = $1 AND attempts = $2 AND due = $3 AND `+isWaiting, args...); err != nil {
 			return err
 		}
 	}
@@ -171,7 +182,7 @@ func (s session) release(d *delivery) error {
 		ids = append(ids, c.id)
 	}
 	return s.among(ids, nil, `UPDATE {rows} SET attempts = 0, sent = NULL, due = $1
-		WHERE id {ids} AND attempts = 1 AND due = $2`, s.now().UnixMilli(), d.until)
+		WHERE id {ids} AND attempts = 1 AND due = $2 AND `+isWaiting, s.now().UnixMilli(), d.until)
 }
 
 // finalErrors are the refusals that are about the request itself. All others can pass, such as a full disk or a

@@ -8,7 +8,7 @@
 //	id, err := outbox.Run(ctx, box, tx, Fulfil, order)
 //	err = tx.Commit()
 //
-// The request is a row in a table. A relay delivers the row with a [client.Receipt], and then deletes it. For the
+// The request is a row in a table. A relay delivers the row with a [client.Receipt], and deletes it days later. For the
 // other direction, [Once] lets an activity change the database exactly once.
 //
 // The package imports no driver. See docs/develop/outbox.md.
@@ -40,9 +40,9 @@
 // receipt for seven days, so that has no effect, even after a purge. The clocks of relays and nodes must agree
 // within a day.
 //
-// Both sides must keep their data. If the database loses a commit, its row may have been delivered. After a restore
-// of the cluster, rows that are still in the table take effect once, because the backup has the receipts. Rows that
-// were delivered and deleted after the backup are lost, unless the cluster was frozen for the backup.
+// If the database loses a commit, its row may have been delivered. If the
+// cluster is restored from a backup, the relay delivers the rows of the last six days again, in order and before new ones.
+// The backup has the receipts, so only those take effect that it lacks. See [WithKeepDelivered].
 //
 // Deleting a task hub keeps its receipts, so delivered rows bring nothing back. New starts wait for the deletion,
 // and then run.

@@ -145,7 +145,7 @@ func relayMain(config string) error {
 	left.Store(1 + rand.Int64N(60))
 	c, err := client.Dial([]string{p.Address}, client.WithInterceptor(func(deliver client.Handler) client.Handler {
 		return func(attempt context.Context, call *client.Call) (err error) {
-			last := left.Add(-1) == 0
+			last := call.Operation == "deliver" && left.Add(-1) == 0
 			if !last || p.Death != beforeDelivery {
 				err = deliver(attempt, call)
 			}

@@ -11,7 +11,7 @@ func (b *Outbox) takeBack(ctx context.Context) error {
 	for after := int64(0); ; {
 		var page []int64
 		err := b.takeTurn(ctx, false, func(s session) (err error) {
-			page, err = s.ids(`SELECT id FROM {rows} WHERE `+byOld+` AND operation = 'send' AND id > $1 ORDER BY id LIMIT $2`, after, changedAtOnce)
+			page, err = s.ids(`SELECT id FROM {rows} WHERE `+s.span(1, "$1", lastID)+` AND due > 0 AND operation = 'send' ORDER BY refused, id LIMIT $2`, after, changedAtOnce)
 			return err
 		})
 		if err != nil || len(page) == 0 {

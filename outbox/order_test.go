@@ -19,23 +19,15 @@ import (
 func (r rig) watch() (arrived func() []history.InstanceID) {
 	var mu sync.Mutex
 	var all []history.InstanceID
-	c, err := client.Dial([]string{"127.0.0.1:1"}, client.WithInterceptor(func(next client.Handler) client.Handler {
-		return func(ctx context.Context, call *client.Call) error {
-			if call.Operation != "deliver" {
-				return next(ctx, call)
-			}
-			if call.Instance == "stuck" {
-				return client.ErrNoSpace
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all = append(all, call.Instance)
-			return nil
+	r.intercept(func(_ context.Context, call *client.Call) error {
+		if call.Instance == "stuck" {
+			return client.ErrNoSpace
 		}
-	}))
-	r.must(err)
-	r.Cleanup(func() { c.Close() })
-	r.box.client = c
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, call.Instance)
+		return nil
+	})
 	return func() []history.InstanceID {
 		mu.Lock()
 		defer mu.Unlock()

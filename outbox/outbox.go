@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -25,6 +26,9 @@ type Outbox struct {
 	poll    time.Duration
 	now     func() time.Time
 	wake    chan struct{} // capacity 1
+	keep    time.Duration // see [WithKeepDelivered]
+	target  atomic.Pointer[target]
+	lost    chan struct{} // capacity 1: a delivery did not find its target
 	// These are the constants of the same names, except in tests.
 	firstTimeout, statementTimeout time.Duration
 	// turn has a value while a relay uses the database. It also protects the fields after it.
@@ -48,12 +52,19 @@ func WithLogger(log *slog.Logger) Option { return func(b *Outbox) { b.log = log 
 // WithPollInterval sets how often an idle relay looks for rows. The default is one second. See also [Outbox.Wake].
 func WithPollInterval(d time.Duration) Option { return func(b *Outbox) { b.poll = d } }
 
+// WithKeepDelivered sets for how long delivered rows stay, so that a restored cluster gets them again. The default is
+// six days, which is also the most. A shorter time saves space, and shortens the deliveries after a restore. But the
+// restore of an older backup then loses requests.
+func WithKeepDelivered(d time.Duration) Option { return func(b *Outbox) { b.keep = d } }
+
 // New returns the outbox in a database. New requests get the task hub, the codec and the interceptors of the
 // client. It calls neither the database nor the cluster.
 func New(db *sql.DB, dialect Dialect, c *client.Client, opts ...Option) (*Outbox, error) {
 	b := &Outbox{db: db, dialect: dialect, client: c, table: "reprise_outbox", log: slog.Default(), poll: time.Second, now: time.Now, wake: make(chan struct{}, 1)}
 	b.firstTimeout, b.statementTimeout = firstTimeout, statementTimeout
 	b.turn, b.blockers = make(chan struct{}, 1), firstOfLane{}
+	b.keep, b.lost = maxKeep, make(chan struct{}, 1)
+	b.target.Store(&target{unknown: errNotAsked})
 	for _, opt := range opts {
 		opt(b)
 	}
@@ -64,6 +75,8 @@ func New(db *sql.DB, dialect Dialect, c *client.Client, opts ...Option) (*Outbox
 		return nil, fmt.Errorf("outbox: unknown dialect %q; use outbox.PostgreSQL or outbox.SQLite", dialect)
 	case !tableName.MatchString(b.table):
 		return nil, fmt.Errorf("outbox: the table name %q is not valid; use at most 48 lower-case letters, digits and underscores, and no digit first; a schema and a dot may come before it", b.table)
+	case b.keep < 0 || b.keep > maxKeep:
+		return nil, fmt.Errorf("outbox: cannot keep delivered rows for %v; want 0 to %v, because the cluster forgets a delivery after that", b.keep, maxKeep)
 	case b.poll <= 0:
 		return nil, fmt.Errorf("outbox: the poll interval is %v; it must be positive", b.poll)
 	}

@@ -206,12 +206,7 @@ func TestFailedAttemptHoldsLaterRowsBack(t *testing.T) {
 		r.commit(func(tx *sql.Tx) error {
 			return errors.Join(Signal(ctx, r.box, tx, journal.Key("a"), note, 1), Signal(ctx, r.box, tx, journal.Key("a"), note, 2))
 		})
-		full, err := client.Dial([]string{client.DefaultAddress}, client.WithInterceptor(func(client.Handler) client.Handler {
-			return func(context.Context, *client.Call) error { return client.ErrNoSpace }
-		}))
-		r.must(err)
-		defer full.Close()
-		r.box.client = full
+		r.intercept(func(context.Context, *client.Call) error { return client.ErrNoSpace })
 		for range 2 {
 			r.tryDue()
 		}

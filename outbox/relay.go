@@ -33,15 +33,33 @@ const (
 // A long backlog puts load on the database, because the relay reads all of it to find rows that it has missed, with
 // pauses of up to 30 seconds. See also the index of [Outbox.Schema].
 func (b *Outbox) Relay(ctx context.Context) {
-	b.report(ctx, b.maintain(ctx)) // first, so that nothing overtakes the rows that it takes back
+	next := b.maintainOnce(ctx) // first, so that nothing overtakes the rows that it takes back
 	// Rows that have failed get places of their own, so that they cannot hold up new ones.
 	var lines sync.WaitGroup
 	lines.Go(func() { b.newLine(untried).run(ctx, b.wake) })
 	lines.Go(func() { b.newLine(tried).run(ctx, nil) })
-	for chans.Sleep(ctx, maintainEvery) {
-		b.report(ctx, b.maintain(ctx))
+	for {
+		select {
+		case <-ctx.Done():
+			lines.Wait()
+			return
+		case <-b.lost:
+		case <-next:
+		}
+		next = b.maintainOnce(ctx)
 	}
-	lines.Wait()
+}
+
+// maintainOnce looks after the table and its kept rows, and says when to do it again.
+func (b *Outbox) maintainOnce(ctx context.Context) <-chan time.Time {
+	b.report(ctx, b.maintain(ctx))
+	if err := b.follow(ctx); err == nil {
+		b.report(ctx, b.forgetKept(ctx))
+	} else if ctx.Err() == nil {
+		b.log.Warn("failed to check whether the cluster was restored", "table", b.table, "error", err)
+		chans.Sleep(ctx, b.poll)
+	}
+	return time.After(maintainEvery)
 }
 
 // maintain catches up with what others have done to the table.
@@ -59,7 +77,8 @@ const untried, tried = `attempts = 0`, `attempts > 0`
 type line struct {
 	*Outbox
 	search
-	places, bytes int // what is free
+	to            *target // for which the search has found its rows
+	places, bytes int     // what is free
 	ends          chan *delivery
 	ended         []*delivery // their outcomes are not recorded yet
 }
@@ -129,6 +148,9 @@ func (l *line) round(ctx context.Context) error {
 	if !l.hasWork() {
 		return nil
 	}
+	if to := l.target.Load(); to != l.to { // older rows may wait again
+		l.to, l.search = to, search{kind: l.kind, asked: true}
+	}
 	var gone []int64
 	for _, d := range l.ended {
 		gone = append(gone, d.awaited()...)
@@ -159,7 +181,7 @@ func (l *line) write(ctx context.Context) error {
 	l.asked = l.asked || len(l.ended) > 0 && len(l.next) == 0 // a row may have come to wait for them after the search
 	l.ended, l.found = nil, left
 	for _, d := range begun {
-		l.places, l.bytes = l.places-1, l.bytes-d.bytes
+		d.to, l.places, l.bytes = l.to, l.places-1, l.bytes-d.bytes
 		go func() {
 			l.deliver(ctx, d)
 			l.ends <- d
@@ -175,9 +197,14 @@ func (b *Outbox) deliver(ctx context.Context, d *delivery) {
 		if c.attempts == 1 {
 			timeout = b.firstTimeout
 		}
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		d.failure = b.client.Deliver(limited, c.request, c.receipt)
-		cancel()
+		if d.failure = d.to.unknown; d.failure != nil {
+			chans.Signal(b.lost)
+		} else {
+			limited, cancel := context.WithTimeout(ctx, timeout)
+			c.receipt.Cluster = d.to.cluster
+			d.failure = b.client.Deliver(limited, c.request, c.receipt)
+			cancel()
+		}
 		if d.failure != nil {
 			b.judge(ctx, d, c)
 			return

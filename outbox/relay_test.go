@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +18,20 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// intercept gives the outbox a client whose deliveries end in a function.
+// intercept gives the outbox a client whose deliveries end in a function. It connects to nothing, and its cluster has no ID.
 func (r rig) intercept(deliver client.Handler) {
-	c, err := client.Dial([]string{"127.0.0.1:1"}, client.WithInterceptor(func(client.Handler) client.Handler { return deliver }))
+	nowhere := client.WithDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
+	c, err := client.Dial([]string{"127.0.0.1:1"}, nowhere, client.WithInterceptor(func(next client.Handler) client.Handler {
+		return func(ctx context.Context, call *client.Call) error {
+			switch call.Operation {
+			case "deliver":
+				return deliver(ctx, call)
+			case "cluster-id":
+				return nil
+			}
+			return next(ctx, call)
+		}
+	}))
 	r.must(err)
 	r.Cleanup(func() { c.Close() })
 	r.box.client = c

@@ -10,10 +10,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ErrNoRow means that no row has the ID or, for [Outbox.Retry], no refused one.
+// ErrNoRow means that no waiting or refused row has the ID or, for [Outbox.Retry], no refused one.
 var ErrNoRow = errors.New("no such row")
 
-// Row describes a request that is still in the table.
+// Row describes a request that has not been delivered.
 type Row struct {
 	ID        int64
 	Created   time.Time
@@ -53,7 +53,7 @@ func (b *Outbox) Refused(ctx context.Context, after int64, limit int) ([]Row, er
 	return b.list(ctx, 1, after, limit)
 }
 
-func (b *Outbox) list(ctx context.Context, refused int, after int64, limit int) (all []Row, err error) {
+func (b *Outbox) list(ctx context.Context, refused int64, after int64, limit int) (all []Row, err error) {
 	if limit <= 0 {
 		return nil, fmt.Errorf("outbox: list rows: the limit is %d; it must be positive", limit)
 	}
@@ -65,7 +65,7 @@ func (b *Outbox) list(ctx context.Context, refused int, after int64, limit int) 
 		all = append(all, r)
 		return err
 	}, `SELECT id, created, operation, task_hub, instance, name, attempts, reason FROM {rows}
-		WHERE refused = $1 AND id > $2 ORDER BY id LIMIT $3`, refused, after, limit)
+		WHERE `+b.span(refused, "$1", lastID)+` ORDER BY refused, id LIMIT $2`, after, limit)
 	if err != nil {
 		return nil, fmt.Errorf("outbox: list rows: %w", err)
 	}
@@ -84,7 +84,7 @@ func (b *Outbox) Retry(ctx context.Context, id int64) error {
 // Discard deletes a refused or a waiting row, so that later rows of its instance go on. A waiting row may have taken
 // effect, and an attempt that is under way may still do so, even after those rows. Error: [ErrNoRow].
 func (b *Outbox) Discard(ctx context.Context, id int64) error {
-	return b.changeRow(ctx, "discard", id, `DELETE FROM {rows} WHERE id = $1`)
+	return b.changeRow(ctx, "discard", id, `DELETE FROM {rows} WHERE id = $1 AND refused + 0 < $2`, firstGroup)
 }
 
 func (b *Outbox) changeRow(ctx context.Context, what string, id int64, statement string, args ...any) error {

@@ -126,6 +126,19 @@ func (b *Outbox) sql(statement string) string {
 	return statement
 }
 
+// isWaiting is the condition for a row that waits. The sum keeps the database from the index on refused.
+const isWaiting = `refused + 0 = 0`
+
+// lastID is above all IDs.
+const lastID = "9223372036854775807"
+
+// span returns the condition for the rows with one value of refused, whose IDs are above after and up to last. With ORDER
+// BY refused, id, its form keeps PostgreSQL from walking through the primary key, where most rows are kept ones.
+func (b *Outbox) span(refused int64, after, last string) string {
+	return fmt.Sprintf(b.either(`(refused, id) > (%[1]d, %[2]s) AND (refused, id) <= (%[1]d, %[3]s)`,
+		`refused = %[1]d AND id > %[2]s AND id <= %[3]s`), refused, after, last)
+}
+
 // either returns the text for the dialect.
 func (b *Outbox) either(postgres, sqlite string) string {
 	if b.dialect == SQLite {

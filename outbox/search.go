@@ -83,15 +83,15 @@ func (f *search) advance(s session, gone []int64) error {
 
 func (f *search) look(s session) (err error) {
 	if f.asked {
-		last, err := s.ids(`SELECT COALESCE(MAX(id), 0) FROM {rows} WHERE refused = 0`)
+		last, err := s.ids(`SELECT COALESCE((SELECT id FROM {rows} WHERE ` + s.span(0, "0", lastID) + ` ORDER BY refused DESC, id DESC LIMIT 1), 0)`)
 		if err != nil {
 			return err
 		}
 		end := last[0]
 		if f.kind == untried {
 			if !f.recent.open() { // transactions do not commit in the order of their IDs
-				back, err := s.ids(`SELECT COALESCE((SELECT id FROM {rows} WHERE refused = 0 AND id <= $1
-					ORDER BY id DESC LIMIT 1 OFFSET $2), 0)`, f.recent.after, pageRows/2)
+				back, err := s.ids(`SELECT COALESCE((SELECT id FROM {rows} WHERE `+s.span(0, "0", "$1")+`
+					ORDER BY refused DESC, id DESC LIMIT 1 OFFSET $2), 0)`, f.recent.after, pageRows/2)
 				if err != nil {
 					return err
 				}
@@ -120,7 +120,7 @@ func (f *search) look(s session) (err error) {
 		if !w.open() {
 			continue
 		}
-		page, err := s.ids(`SELECT id FROM {rows} WHERE refused = 0 AND id > $1 AND id <= $2 ORDER BY id LIMIT $3`, w.after, w.last, pageRows)
+		page, err := s.ids(`SELECT id FROM {rows} WHERE `+s.span(0, "$1", "$2")+` ORDER BY refused, id LIMIT $3`, w.after, w.last, pageRows)
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func (s session) unblocked(starts firstOfLane) (first []int64, _ error) {
 		err := rows.Scan(&lane)
 		delete(starts, lane)
 		return err
-	}, `SELECT `+lane+` FROM {rows} WHERE id {ids} AND refused <> 1`)
+	}, `SELECT `+lane+` FROM {rows} WHERE id {ids} AND `+isWaiting)
 	if err != nil || len(starts) == 0 {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func (s session) unblocked(starts firstOfLane) (first []int64, _ error) {
 			first = append(first, id)
 		}
 		return err
-	}, `SELECT MIN(id), `+lane+` FROM {rows} WHERE refused = 0 AND id <= $1
+	}, `SELECT MIN(id), `+lane+` FROM {rows} WHERE `+s.span(0, "0", "$1")+`
 		AND (`+lane+` IN (SELECT `+lane+` FROM {rows} WHERE id {ids})) IS TRUE GROUP BY `+lane, slices.Max(ids))
 	return first, err
 }
@@ -226,6 +226,10 @@ func (s session) neighbour(side, order string) string {
 			s.either(``, `INDEXED BY "`+table+`_lanes"`), inLane, side, lane,
 			s.either(`BETWEEN `+own+` AND `+own+` ORDER BY `+lane+` `+order+`,`, `= `+own+` ORDER BY`), order)
 	}
-	return fmt.Sprintf(`(SELECT id FROM (SELECT id, receipt FROM {rows} WHERE refused = 0 AND id %s r.id ORDER BY id %s LIMIT %d) o
-		WHERE %s = %s LIMIT 1)`, side, order, pageRows, lane, own)
+	near := s.span(0, "r.id", lastID)
+	if side == "<" {
+		near = s.span(0, "0", "r.id - 1")
+	}
+	return fmt.Sprintf(`(SELECT id FROM (SELECT id, receipt FROM {rows} WHERE %s ORDER BY refused %s, id %[2]s LIMIT %d) o
+		WHERE %s = %s LIMIT 1)`, near, order, pageRows, lane, own)
 }

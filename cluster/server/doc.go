@@ -12,6 +12,7 @@
 //   - taskhub: the task hub; the default is "default"
 //   - reprise-request-id, reprise-request-time: the ID of a request that changes something,
 //     and when it was first sent, in nanoseconds since 1970; see leader.RequestIdentity
+//   - reprise-cluster: if it is set, any other cluster refuses a message or a call with a receipt
 //   - reprise-dispensable: if it is set, a read is refused first under overload
 //   - reprise-by-activity: if it is set, a freeze accepts the request until all activities have ended
 //

@@ -19,6 +19,9 @@ type messageService struct {
 
 // SendMessage sends an event or a signal.
 func (s *messageService) SendMessage(ctx context.Context, m *reprisev1.SendMessageRequest) (_ *reprisev1.SendMessageResponse, err error) {
+	if err := checkCluster(ctx, s.backend); err != nil {
+		return nil, err
+	}
 	plain := &taskHubService{backend: s.backend}
 	switch event, signal := m.GetEvent(), m.GetSignal(); {
 	case event != nil:

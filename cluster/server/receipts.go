@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -22,10 +23,25 @@ type receiptKey struct{}
 
 var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", leader.ErrInvalid)
 
+var errOtherCluster = errors.New("another cluster answers")
+
+// checkCluster refuses a call whose metadata names another cluster. A node without a cluster takes no call anyway.
+func checkCluster(ctx context.Context, b Backend) error {
+	if want := first(ctx, "reprise-cluster"); want != "" {
+		if is := b.ClusterID(); is != "" && is != want {
+			return fmt.Errorf("%w: this is cluster %s, not %.64s", errOtherCluster, is, want)
+		}
+	}
+	return nil
+}
+
 // withReceipt makes a call of the plain service with a receipt.
-func withReceipt[Q, A any](ctx context.Context, call func(context.Context, Q) (*A, error), m Q) (*A, error) {
+func withReceipt[Q, A any](ctx context.Context, b Backend, call func(context.Context, Q) (*A, error), m Q) (*A, error) {
 	if first(ctx, "reprise-request-id") == "" {
 		return nil, errNoRequestID
+	}
+	if err := checkCluster(ctx, b); err != nil {
+		return nil, err
 	}
 	return call(context.WithValue(ctx, receiptKey{}, true), m)
 }
@@ -35,15 +51,15 @@ func (s *receiptService) StartWithReceipt(ctx context.Context, m *durabletask.Cr
 	if m.GetInstanceId() == "" { // each copy would get another one
 		return nil, fmt.Errorf("%w: a start with a receipt needs an instance ID", leader.ErrInvalid)
 	}
-	return withReceipt(ctx, s.plain.StartInstance, m)
+	return withReceipt(ctx, s.plain.backend, s.plain.StartInstance, m)
 }
 
 // RaiseWithReceipt raises an external event.
 func (s *receiptService) RaiseWithReceipt(ctx context.Context, m *durabletask.RaiseEventRequest) (*emptypb.Empty, error) {
-	return withReceipt(ctx, s.plain.RaiseEvent, m)
+	return withReceipt(ctx, s.plain.backend, s.plain.RaiseEvent, m)
 }
 
 // SignalWithReceipt calls an operation of an entity.
 func (s *receiptService) SignalWithReceipt(ctx context.Context, m *durabletask.SignalEntityRequest) (*emptypb.Empty, error) {
-	return withReceipt(ctx, s.plain.SignalEntity, m)
+	return withReceipt(ctx, s.plain.backend, s.plain.SignalEntity, m)
 }

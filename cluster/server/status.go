@@ -44,6 +44,7 @@ var statuses = []struct {
 	{leader.ErrNoQueue, codes.FailedPrecondition, "no-queue"},
 	{leader.ErrHubLimit, codes.ResourceExhausted, "limited"},
 	{leader.ErrNoSpace, codes.ResourceExhausted, "no-space"},
+	{errOtherCluster, codes.FailedPrecondition, "other-cluster"},
 	{leader.ErrPaused, codes.FailedPrecondition, "paused"},
 	{leader.ErrFrozen, codes.Unavailable, "frozen"},
 	{cluster.ErrThawed, codes.FailedPrecondition, "refused"},

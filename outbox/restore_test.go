@@ -1,0 +1,154 @@
+//go:build long
+
+package outbox
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/backup"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/embedded"
+)
+
+// site is one address, behind which a restore replaces the cluster.
+type site struct {
+	rig
+	node  atomic.Pointer[embedded.Node]
+	store backup.Store
+}
+
+func newSite(t *testing.T, dialect Dialect) *site {
+	d, s := newDatabase(t, dialect), &site{store: backup.Dir(t.TempDir())}
+	s.node.Store(startNode(t, cluster.Config{}))
+	c, err := client.Dial([]string{"127.0.0.1:1"}, client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", s.node.Load().APIAddr())
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	s.rig = d.rig(t, c)
+	return s
+}
+
+func (s *site) backUp() {
+	s.Helper()
+	_, err := backup.Create(s.Context(), s.c, s.store, backup.Options{Plain: true})
+	s.must(err)
+}
+
+// restore loses the cluster, and restores its backup.
+func (s *site) restore() {
+	s.Helper()
+	dir := filepath.Join(s.TempDir(), "restored")
+	_, _, err := backup.Restore(s.Context(), s.store, "", cluster.RestoreConfig{Name: "n1", DataDir: dir, Logger: s.box.log}, nil)
+	s.must(err)
+	node := startNode(s.T, cluster.Config{DataDir: dir})
+	if d, err := node.Client().Cluster(s.Context()); err != nil || !d.Paused {
+		s.Errorf("the restored cluster is not paused: %v", err)
+	}
+	s.must(node.Client().ResumeCluster(s.Context()))
+	s.must(s.node.Swap(node).Stop(s.Context()))
+}
+
+func (s *site) note(n int) {
+	s.Helper()
+	s.must(Signal(s.Context(), s.box, s.alone(), journal.Key("a"), note, n))
+}
+
+// The relay runs on, and gets new rows before it can know of the restore. Then the same backup is restored once more.
+func TestRestoreLosesNoDeliveredRow(t *testing.T) {
+	onDialects(t, func(t *testing.T, dialect Dialect) {
+		s, ctx := newSite(t, dialect), t.Context()
+		s.relay()
+		s.note(1)
+		s.drained()
+		s.backUp()
+		s.note(2)
+		id, err := Run(ctx, s.box, s.alone(), sentence, ">")
+		s.must(errors.Join(err, Raise(ctx, s.box, s.alone(), id, word, "a")))
+		s.drained()
+
+		want := []int{1, 2}
+		for _, n := range []int{3, 4} {
+			s.restore()
+			s.note(n)
+			if n == 3 {
+				s.must(Raise(ctx, s.box, s.alone(), id, word, "."))
+			}
+			s.drained()
+			s.refused()
+			if want = append(want, n); !slices.Equal(s.noted("a"), want) {
+				t.Errorf("the entity has %v, want %v", s.noted("a"), want)
+			}
+			if out, err := client.Attach(s.c, sentence, id).Result(ctx); err != nil || out != ">a." {
+				t.Errorf("the run that began after the backup: %q, %v", out, err)
+			}
+		}
+	})
+}
+
+// kept returns how many delivered rows the table has.
+func (r rig) kept() (n int) {
+	r.Helper()
+	r.must(r.box.db.QueryRowContext(r.Context(), r.box.sql(`SELECT COUNT(*) FROM {rows} WHERE refused > 1`)).Scan(&n))
+	return n
+}
+
+// A relay starts after the restore. The two clusters share a group, and the old rows fill more than a page.
+func TestNewRelayFindsTheRowsOfAnotherCluster(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx := r.Context()
+		id, err := r.c.ClusterID(ctx)
+		r.must(err)
+		for _, group := range []int64{groupOf(id), firstGroup, math.MaxInt16} {
+			_, err := r.box.exec(ctx, `WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < $1)
+				INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, sent, attempts, refused, reason)
+				SELECT 'r', 1, 'start', 'default', 'a', 'echo', $2, 1, 1, $3, 'lost' FROM n`, changedAtOnce, []byte("x"), group)
+			r.must(err)
+		}
+		r.must(errors.Join(r.box.follow(ctx), r.box.forgetKept(ctx)))
+		rows, err := r.box.Waiting(ctx, 0, 10*changedAtOnce)
+		if err != nil || len(rows) != 3*(changedAtOnce+1) || r.kept() != 0 {
+			r.Errorf("%d rows wait, and %d are kept: %v", len(rows), r.kept(), err)
+		}
+	})
+}
+
+func TestDeliveredRowsGoAfterSixDays(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx := r.Context()
+		r.must(Signal(ctx, r.box, r.alone(), journal.Key("a"), note, 1))
+		r.tryDue()
+		if err := r.box.Discard(ctx, 1); !errors.Is(err, ErrNoRow) {
+			r.Errorf("discard a delivered row: %v", err)
+		}
+		keptAfter := func(d time.Duration, want int) {
+			r.Helper()
+			r.after(d)
+			if r.box.maintainOnce(ctx); r.kept() != want {
+				r.Errorf("after %v, %d rows are kept", d, r.kept())
+			}
+		}
+		keptAfter(6*24*time.Hour-time.Hour, 1)
+
+		// The cluster may be lost, and its restore needs the row.
+		closed, err := client.Dial([]string{"127.0.0.1:1"}, client.WithDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }))
+		r.must(err)
+		closed.Close()
+		r.box.client = closed
+		keptAfter(30*24*time.Hour, 1)
+
+		r.box.client = r.c
+		keptAfter(6*24*time.Hour+time.Hour, 0)
+	})
+}
