@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"github.com/reprise-run/reprise/internal/chans"
@@ -34,6 +35,19 @@ type scrubber struct {
 	passing chan struct{} // capacity 1: held during a pass
 	urgent  atomic.Int64  // calls of Scrub; a pass makes no pauses while there is one
 	bytes   atomic.Uint64 // read since Open
+	entries string        // the file of the last entry that this pass has read
+}
+
+// uncachedFS takes each file that it opens out of the page cache, whose copy would hide damage on the disk.
+type uncachedFS struct{ vfs.FS }
+
+// Open implements [vfs.FS].
+func (fs uncachedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, opts...)
+	if err == nil {
+		entryfiles.Uncache(f, math.MaxInt64)
+	}
+	return f, err
 }
 
 // Scrub reads all tables and large entries now, at full speed. Damage is no error: see [Host.DamagedFiles].
@@ -86,6 +100,7 @@ func (s *scrubber) pass(ctx context.Context, anew bool) error {
 			}
 		})
 	}
+	s.entries = ""
 	log := s.store(ctx, "log", h.log.db)
 	if len(h.log.files.Groups()) > 0 {
 		log.Row = func(key, value []byte) error { return s.checkEntry(ctx, key, value) }
@@ -109,6 +124,7 @@ func (s *scrubber) pass(ctx context.Context, anew bool) error {
 func (s *scrubber) store(ctx context.Context, name string, db *pebble.DB) scrub.Store {
 	h := s.host
 	o := h.storeOptions()
+	o.FS = uncachedFS{o.FS}
 	o.EnsureDefaults()
 	return scrub.Store{DB: db, Options: o, Dir: h.fs.PathJoin(h.cfg.Dir, name), Pace: func(bytes int) error { return s.pace(ctx, bytes) }}
 }
@@ -116,7 +132,7 @@ func (s *scrubber) store(ctx context.Context, name string, db *pebble.DB) scrub.
 // check reads the manifest of a store, and the tables that the pass has not read yet.
 func (s *scrubber) check(ctx context.Context, store scrub.Store) error {
 	files, name, saved := s.host.files, s.host.fs.PathBase(store.Dir), time.Now()
-	if path, err := scrub.CheckManifest(s.host.fs, store.Dir); path != "" && scrub.IsDamage(err) {
+	if path, err := scrub.CheckManifest(store.Options.FS, store.Dir); path != "" && scrub.IsDamage(err) {
 		files.note(path, err)
 	} else if err != nil {
 		return err
@@ -160,6 +176,12 @@ func (s *scrubber) checkEntry(ctx context.Context, key, value []byte) error {
 	if h.group(GroupID(g)) == nil { // a log may have a torn end until its replica starts
 		h.files.keep("/" + h.fs.PathBase(h.log.files.Path(g, p)))
 		return nil
+	}
+	if path := h.log.files.Path(g, p); path != s.entries {
+		s.entries = path
+		if f, err := (uncachedFS{h.fs}).Open(path); err == nil { // the read below judges a failure
+			_ = f.Close() // nothing was written
+		}
 	}
 	err = h.log.readFiled(GroupID(g), indexIn(key), value, func([]byte) {})
 	if errors.Is(err, raft.ErrLogNotFound) {

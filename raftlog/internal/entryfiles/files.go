@@ -87,7 +87,7 @@ func (f *Files) SyncNewest() error {
 		file, err := f.fs.OpenReadWrite(f.path(group, slices.Max(f.numbers(group))), category)
 		if err == nil {
 			err = file.SyncData()
-			uncache(file, math.MaxInt64)
+			Uncache(file, math.MaxInt64)
 			err = errors.Join(err, file.Close(), f.syncDir(f.dir))
 		}
 		if err != nil {
@@ -119,7 +119,7 @@ func (f *Files) Append(group uint32, entries [][]byte) (places []Place, wait fun
 		if err == nil && begin.Offset == 0 {
 			err = f.syncDir(f.dir)
 		}
-		uncache(file, int64(begin.Offset)-cachedBytes)
+		Uncache(file, int64(begin.Offset)-cachedBytes)
 		synced <- errors.Join(err, file.Close())
 	}()
 	return places, func() error {

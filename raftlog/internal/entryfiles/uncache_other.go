@@ -4,4 +4,5 @@ package entryfiles
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-func uncache(vfs.File, int64) {}
+// Uncache does nothing here.
+func Uncache(vfs.File, int64) {}
