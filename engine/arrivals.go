@@ -19,7 +19,8 @@ type arrivals struct {
 	piles     piles
 	// unread has the promises whose callbacks have run, while the code has not looked at what
 	// they received; see [Handle.Read]. They are in arrival order.
-	unread []*Promise
+	unread      []*Promise
+	unreadBytes int64 // like keptBytes
 	// awaited are the queues that have waits. There may be many queues without one.
 	awaited      map[*queue]struct{}
 	cachedNames  []string // the last result of awaitedNames
@@ -201,6 +202,7 @@ func (x *Execution) received(p *Promise) {
 		return
 	}
 	p.unread, q.arrivals.unread = true, slices.Insert(q.arrivals.unread, p.unreadIndex(), p)
+	q.arrivals.unreadBytes += int64(len(p.got.input()) + p.got.startBytes())
 }
 
 // unreadIndex returns the place of the promise among the unread ones.
@@ -213,6 +215,7 @@ func (p *Promise) unreadIndex() int {
 func (p *Promise) dropUnread() {
 	all, at := p.queue.arrivals, p.unreadIndex()
 	p.unread, all.unread = false, slices.Delete(all.unread, at, at+1)
+	all.unreadBytes -= int64(len(p.got.input()) + p.got.startBytes())
 }
 
 // Read notes that the code looks at what the promise of an event or an update has received.

@@ -11,6 +11,7 @@ import (
 // runEpisode applies the events of one episode in order, and runs the code after each.
 func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied, x.handed = 0, nil, nil, handed{}
+	x.weighCarried()
 	x.childIDs.noteRewinds(arrived)
 	x.noteRewoundTimes(arrived)
 	x.noteSeeds(arrived)
@@ -51,7 +52,7 @@ func (x *Execution) apply(e history.Event) {
 	case history.OrchestratorStarted:
 		x.now, x.notes.earlierReads = e.Time, len(x.notes.clockReads)
 	case *history.ExecutionStarted:
-		x.start(b)
+		x.start(b, history.PayloadBytes([]history.Event{e}))
 	case *history.TaskCompleted:
 		if p := x.pending[b.TaskID]; p != nil {
 			note := x.readNote(e)
@@ -111,11 +112,11 @@ func orUnknown(f *history.Failure, what string) *history.Failure {
 }
 
 // start begins the user's code. A second ExecutionStarted is ignored.
-func (x *Execution) start(b *history.ExecutionStarted) {
+func (x *Execution) start(b *history.ExecutionStarted, inputBytes int) {
 	if x.started != nil {
 		return
 	}
-	x.started = b
+	x.started, x.inputBytes = b, inputBytes
 	x.self = Identity{x.identity.Hub, cmp.Or(b.ForkOf, x.identity.Instance), b.ExecutionID}
 	x.next, x.stop = iter.Pull(iter.Seq[struct{}](x.runProgram))
 	x.resume()

@@ -166,6 +166,9 @@ type Execution struct {
 	// historyEvents and historyBytes count the recorded events so far, and their payloads.
 	historyEvents int
 	historyBytes  int
+	// inputBytes is the size of the input. For carriedWeight, see [Execution.weighCarried].
+	inputBytes    int
+	carriedWeight int64
 
 	// jitter has the timers of this episode that may fire later.
 	jitter []history.TimerJitter

@@ -340,18 +340,3 @@ func (h *Handle) checkUse(what string) {
 		x.refuseForeign("reprise: an orchestration was used on another goroutine, to " + what)
 	}
 }
-
-// A history of this size is long; see [Handle.IsHistoryLong].
-const (
-	longHistoryEvents  = 10_000
-	longHistoryPayload = 8 << 20 // bytes
-)
-
-// HistoryLength returns how many events had been recorded when the episode began.
-func (h *Handle) HistoryLength() int { return h.x.historyEvents }
-
-// IsHistoryLong reports whether the history had 10,000 events, or payloads of 8 MiB in
-// total, when the episode began.
-func (h *Handle) IsHistoryLong() bool {
-	return h.x.historyEvents >= longHistoryEvents || h.x.historyBytes >= longHistoryPayload
-}

@@ -43,6 +43,9 @@ func replayed(t *testing.T, s scene, name string, with bool) (decisions []string
 	if err != nil {
 		t.Fatal(err)
 	}
+	if s.input != nil {
+		events[1].Body.(*history.ExecutionStarted).Input = s.input
+	}
 	p, err := replay.NewPlayer(s.registry(), engine.Identity{}, program.Name(), "")
 	if err != nil {
 		t.Fatal(err)

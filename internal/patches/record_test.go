@@ -99,7 +99,7 @@ func (s scene) run() (all []history.Event, _ error) {
 		return nil, nil, nil
 	})
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	next := append([]history.Body{&history.ExecutionStarted{Name: program.Name(), ExecutionID: "00ff"}}, s.messages...)
+	next := append([]history.Body{&history.ExecutionStarted{Name: program.Name(), ExecutionID: "00ff", Input: s.input}}, s.messages...)
 	var outcomes []history.Body
 	var timers []*history.TimerFired
 	for {

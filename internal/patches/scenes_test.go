@@ -23,6 +23,7 @@ type scene struct {
 	code    func(*reprise.Orchestration) error
 	whole   func(*reprise.Orchestration, reprise.None) (float64, error) // in place of code
 	options []reprise.RegistryOption
+	input   history.Payload // too large for the stored history
 
 	// These are only for the recording.
 	recordedWith []reprise.RegistryOption
@@ -167,6 +168,10 @@ var scenes = map[string]scene{
 	patches.DoubtsServerErrors: {result: history.Payload(`{"Status":500,"URL":"http://127.0.0.1/charge"}`), code: func(o *reprise.Orchestration) error {
 		_, err := durablehttp.JSON[int, int](o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge"}, 1)
 		return show(o, errors.Is(err, reprise.ErrOutcomeUnknown))
+	}},
+	patches.CarriedIsNoHistory: {input: history.Payload("null" + strings.Repeat(" ", 8<<20)), code: func(o *reprise.Orchestration) error {
+		err := errorOf(charge.Call(o, 1))
+		return errors.Join(err, show(o, o.ShouldContinueAsNew()))
 	}},
 
 	patches.RequestKey: {marker: true, seed: history.Seed{1}, result: history.Payload(`{"Status":200,"URL":"http://127.0.0.1/charge"}`), code: func(o *reprise.Orchestration) error {

@@ -36,6 +36,7 @@ const (
 	RefusedCallEnds           = "reprise.call-without-room-ends"
 	RetriesLocalTrouble       = "reprise.local-trouble-is-retried"
 	DoubtsServerErrors        = "reprise.http-server-error-may-have-acted"
+	CarriedIsNoHistory        = "reprise.carried-is-no-history"
 )
 
 // The names of markers, or their beginnings.
@@ -108,6 +109,7 @@ var Table = map[string]Row{
 	RefusedCallEnds:           {8, 0, "a call for which the turn had no room never ended, so its saga undid nothing"},
 	RetriesLocalTrouble:       {8, 0, "any error of a local activity without a policy was final"},
 	DoubtsServerErrors:        {8, 0, "a durable HTTP call took a status such as 500 for proof that the server had done nothing"},
+	CarriedIsNoHistory:        {8, 0, "ShouldContinueAsNew was true although the next execution would begin with most of the history"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},
 	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
