@@ -39,7 +39,7 @@ func TestErrorsCallAWorkerAWorker(t *testing.T) {
 		{local, "for which worker w1 has no code"},
 	} {
 		id := history.InstanceID(tt.code.Name())
-		if _, err := client.Run(t.Context(), c, tt.code, "ada", client.WithID(id)); err != nil {
+		if _, err := client.Run(t.Context(), c.UsingCodec(codec), tt.code, "ada", client.WithID(id)); err != nil {
 			t.Fatal(err)
 		}
 		until(t, "the status says: "+tt.want, func() bool {
