@@ -37,7 +37,7 @@ func parse(text []byte) (*rules, error) {
 	}
 	r := &rules{
 		tokens: map[digest]*Caller{}, certificates: map[string]*Caller{}, expiries: map[digest]time.Time{}, hints: map[hint]digest{},
-		session: defaultSession,
+		session: defaultSession, isolate: true,
 	}
 	err = keys(root, map[string]func(*yaml.Node) error{
 		"callers":           func(n *yaml.Node) error { return each(n, r.addCaller) },

@@ -279,9 +279,9 @@ func TestIsolationAndMetrics(t *testing.T) {
 		"{orders: read}": "true true false false", `{"*": read}`: "true true true true", `{"*": metrics}`: "true true true true", `{"*": backup}`: "false false false false",
 	} {
 		token := file(t, path, roles)
-		shared := open(t, Config{File: path})
-		write(t, path, read(path).text+"isolate-task-hubs: yes\n")
 		c := open(t, Config{File: path})
+		write(t, path, read(path).text+"isolate-task-hubs: no\n")
+		shared := open(t, Config{File: path})
 		ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: Need{Where: Somewhere}})
 		a.End("", Subject{})
 		got := fmt.Sprint(CallerOf(ctx).Check(Need{Role: Metrics, Where: Somewhere}, "") == nil, c.Sees(ctx, "orders"), c.Sees(ctx, "bills"), c.Sees(ctx, "*"))

@@ -186,7 +186,7 @@ restore:
 monitoring:
   enabled: false # a ServiceMonitor
   interval: 15s
-  # A Secret whose key "token" has a token with the role metrics. With isolate-task-hubs, read shows only its own task hubs.
+  # A Secret whose key "token" has a token with the role metrics.
   tokenSecret: ""
   # Makes a PrometheusRule: --set-file monitoring.rules=deploy/prometheus/alerts.yaml
   rules: ""

@@ -117,9 +117,6 @@ func nodeCertEnd(authority *x509.Certificate, now time.Time) time.Time {
 // firstAccessFile ends with its callers, because scripts append more.
 const firstAccessFile = `# Who may do what. Keep this file the same on all nodes. A change needs no restart.
 
-# Callers see only the task hubs in which they have a role, also in /metrics.
-isolate-task-hubs: true
-
 # "reprise token create" makes a token for another caller.
 callers:
   - name: admin
