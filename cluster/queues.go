@@ -139,17 +139,17 @@ func checkQueueEntry(entry *history.QueueEntry) error {
 	return nil
 }
 
-// checkScheduleQueue checks the queue that the tags of a schedule name.
+// checkScheduleQueue checks the tags of a schedule, and the queue that they name.
 func checkScheduleQueue(spec *schedule.Spec) error {
+	if err := cmp.Or(decision.CheckQueueTags(spec.Tags), decision.CheckInstanceTags(spec.Tags)); err != nil {
+		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+	}
 	entry := history.QueueOfTags(spec.Tags)
 	switch {
 	case entry == nil:
 		return nil
 	case spec.Target.Orchestration == "":
 		return fmt.Errorf("%w: the schedule signals an entity, and only orchestrations can wait in a queue", leader.ErrInvalid)
-	}
-	if err := decision.CheckQueueTags(spec.Tags); err != nil {
-		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	return checkQueueEntry(entry)
 }

@@ -27,7 +27,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Jitter:         []TimerJitter{{TimerID: 4, Most: time.Second}},
 		Taken:          []TakenEvent{{7, "approved", time.Unix(1, 0).UTC(), Trace{"00-1", "a=1"}}, {Number: 9}},
 		Unrecorded:     []UnrecordedUpdate{{Index: 2, Failure: &Failure{Message: "no"}}, {Index: 4}},
-		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7"},
+		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7", ReadsTags: true, RefusesTags: true},
 		Published: []Published{{"tokens", Payload(`"a"`)}, {Stream: "steps"}},
 		Unread:    21, OldestUnread: []Untaken{{Name: "paid"}}, Left: &LeftEvents{23, []EventNumber{0, 4}}, Guarded: true,
 		NextLocal: &NextLocal{Name: "pay", Input: Payload("1"), Digest: "sha256", Ref: []byte{2}, Allowed: true},

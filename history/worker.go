@@ -114,11 +114,17 @@ type WorkerState struct {
 	SpanBegan time.Time
 	// ReadsTags is set if the tags of its activities set their options.
 	ReadsTags bool `json:",omitempty" msgpack:",omitempty"`
+	// RefusesTags is set if an unknown tag that begins with "reprise." fails its call. It needs [TagsLevel].
+	RefusesTags bool `json:",omitempty" msgpack:",omitempty"`
 }
 
+// TagsLevel is the format level from which new executions on workers refuse unknown tags.
+const TagsLevel = 8
+
 func (s *WorkerState) fields(c *pack.Codec) {
-	c.Array(pack.Count(2, s.ReadsTags), 2, 3)
+	c.Array(pack.Count(2, s.ReadsTags, s.RefusesTags), 2, 3, 4)
 	pack.Text(c, &s.Span)
 	c.Time(&s.SpanBegan)
 	c.Bool(&s.ReadsTags)
+	c.Bool(&s.RefusesTags)
 }

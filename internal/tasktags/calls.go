@@ -9,6 +9,9 @@ import "github.com/reprise-run/reprise/history"
 // Such a try belongs to the same call: it has the same key, options and progress. The other SDKs retry with a new ID.
 // That looks like any new call, so it gets a new key.
 type Calls struct {
+	// RefusesTags is that of [history.WorkerState].
+	RefusesTags bool
+
 	byAction map[int32]call // all that have not succeeded
 	bytes    int
 }
@@ -42,7 +45,7 @@ func (cs *Calls) Bytes() int { return cs.bytes }
 func (cs *Calls) Complete(b *history.TaskScheduled, id, action int32) (unknown string) {
 	c, again := cs.byAction[action]
 	if !again || c.name != b.Name {
-		return setOptions(b)
+		return setOptions(b, cs.RefusesTags)
 	}
 	if b.SinceFirst, b.Earlier, b.Progress = id-c.first, c.attempts, c.progress; len(b.Tags) == 0 {
 		b.Tags = c.tags
@@ -51,7 +54,7 @@ func (cs *Calls) Complete(b *history.TaskScheduled, id, action int32) (unknown s
 		b.Options = &history.TaskOptions{Refused: c.final}
 		return ""
 	}
-	return setOptions(b)
+	return setOptions(b, cs.RefusesTags)
 }
 
 // Follow takes the next event of the history. actionOf returns the ID of the action that a decision records.

@@ -55,13 +55,16 @@ var known = []option{
 }
 
 // setOptions sets the options of a call from its tags. A wrong tag refuses the call. It returns the name of a tag
-// that has the prefix and no meaning, if there is one.
-func setOptions(call *history.TaskScheduled) (unknown string) {
+// that has the prefix and no meaning, if there is one and strict is not set.
+func setOptions(call *history.TaskScheduled, strict bool) (unknown string) {
 	if len(call.Tags) == 0 {
 		return ""
 	}
 	o := options{retry: history.RetryPolicy{First: time.Second, Backoff: 2}, use: history.LimiterUse{Cost: 1}}
 	unknown, err := checkNames(call.Tags)
+	if unknown != "" && strict {
+		unknown, err = "", fmt.Errorf("tag %.64q is unknown; correct it, or give a tag of your own another prefix", unknown)
+	}
 	if err == nil {
 		err = o.read(call.Tags)
 	}
@@ -85,7 +88,7 @@ func checkNames(tags map[string]string) (unknown string, _ error) {
 		if slices.Contains(given, name) {
 			return "", fmt.Errorf("tag %s: the server sets it for each attempt; remove it from the call", name)
 		}
-		if !strings.HasPrefix(strings.ToLower(name), prefix) || IsSagaTag(name) || name == editionTag {
+		if !strings.HasPrefix(strings.ToLower(name), prefix) || decision.IsSagaTag(name) || name == editionTag {
 			continue
 		}
 		i := slices.IndexFunc(known, func(o option) bool { return letters(o.name) == letters(name[len(prefix):]) })

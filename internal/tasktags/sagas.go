@@ -1,27 +1,12 @@
 package tasktags
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/parse"
 )
-
-// The tags that say which part an activity or a child has in a saga. They count only if the code can clean up.
-const (
-	stepTag      = prefix + "step"
-	sagaTag      = prefix + "saga"
-	undoesTag    = prefix + "undoes"
-	undoGroupTag = prefix + "undo-group"
-	ownKeysTag   = prefix + "own-keys"
-	shieldedTag  = prefix + "shielded"
-)
-
-// IsSagaTag reports whether [Steps] reads a tag.
-func IsSagaTag(name string) bool {
-	return slices.Contains([]string{stepTag, sagaTag, undoesTag, undoGroupTag, ownKeysTag, shieldedTag}, name)
-}
 
 // isSet takes a wrong value for true, which is the safe side of both flags.
 func isSet(tags map[string]string, name string) bool {
@@ -101,9 +86,9 @@ func callIn(e history.Event) (step history.AwaitedStep, what string, tags map[st
 // Annotate gives a new decision the note that a saga in Go would give it.
 func (s *Steps) Annotate(e *history.Event) {
 	step, _, tags := callIn(*e)
-	note := history.Note{InSaga: step.Child != "" && (len(s.byLabel) > 0 || tags[stepTag] != ""), Recalled: tags[stepTag] != ""}
-	if label := tags[undoesTag]; label != "" {
-		note.Undo = &history.UndoNote{Step: label, Since: s.groupOf(e.ID, tags), DatedFrom: e.ID, OwnKeys: isSet(tags, ownKeysTag)}
+	note := history.Note{InSaga: step.Child != "" && (len(s.byLabel) > 0 || tags[decision.StepTag] != ""), Recalled: tags[decision.StepTag] != ""}
+	if label := tags[decision.UndoesTag]; label != "" {
+		note.Undo = &history.UndoNote{Step: label, Since: s.groupOf(e.ID, tags), DatedFrom: e.ID, OwnKeys: isSet(tags, decision.OwnKeysTag)}
 		if f := s.byLabel[label]; f != nil {
 			note.Undo.Step, note.Undo.Tries = f.what, f.tries
 		}
@@ -116,7 +101,7 @@ func (s *Steps) Annotate(e *history.Event) {
 
 // groupOf returns the first decision in the group of an undo, which may be this one.
 func (s *Steps) groupOf(undo int32, tags map[string]string) int32 {
-	group := tags[undoGroupTag]
+	group := tags[decision.UndoGroupTag]
 	if _, known := s.groups[group]; !known {
 		s.groups[group], s.labels = undo, s.labels+len(group)
 	}
@@ -129,14 +114,14 @@ func (s *Steps) Begin(e history.Event) {
 	if what == "" {
 		return
 	}
-	label, undoes := tags[stepTag], tags[undoesTag] != ""
+	label, undoes := tags[decision.StepTag], tags[decision.UndoesTag] != ""
 	if undoes {
-		label = tags[undoesTag]
+		label = tags[decision.UndoesTag]
 		s.groupOf(e.ID, tags)
 	}
 	f := s.byLabel[label]
 	if f == nil {
-		f = &effect{id: e.ID, what: what, saga: tags[sagaTag], hasUndo: label != ""}
+		f = &effect{id: e.ID, what: what, saga: tags[decision.SagaTag], hasUndo: label != ""}
 		if undoes {
 			f.what = label
 		}
@@ -148,7 +133,7 @@ func (s *Steps) Begin(e history.Event) {
 	if f.undoing, f.undone, f.undoFailed = undoes, false, false; !undoes {
 		f.tries, f.open = append(f.tries, e.ID), true
 	}
-	s.Open[e.ID] = &OpenCall{AwaitedStep: step, Shielded: undoes || isSet(tags, shieldedTag), effect: f, undoes: undoes}
+	s.Open[e.ID] = &OpenCall{AwaitedStep: step, Shielded: undoes || isSet(tags, decision.ShieldedTag), effect: f, undoes: undoes}
 }
 
 // NoteAsked notes that a call was asked to end.
@@ -187,7 +172,7 @@ func (s *Steps) NoteOutlasted(c *OpenCall) {
 // MayUndo reports whether a new decision may undo a call. After a cancellation, one without tags may, too.
 func (s *Steps) MayUndo(e history.Event, c *OpenCall) bool {
 	_, what, tags := callIn(e)
-	if label := tags[undoesTag]; label != "" {
+	if label := tags[decision.UndoesTag]; label != "" {
 		return !c.undoes && s.byLabel[label] == c.effect
 	}
 	return what != "" && s.Canceled && !c.effect.hasUndo

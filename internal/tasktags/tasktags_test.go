@@ -45,6 +45,14 @@ func TestTagsSetAllOptions(t *testing.T) {
 	}
 }
 
+func TestUnknownTagIsRefusedInNewRuns(t *testing.T) {
+	call := &history.TaskScheduled{Name: "ask", Tags: map[string]string{"reprise.timout": "1s", "team": "a", decision.StepTag: "1"}}
+	(&Calls{RefusesTags: true}).Complete(call, 1, 1)
+	if f := decision.Refusal(call); f == nil || !strings.Contains(f.Message, `tag "reprise.timout" is unknown`) {
+		t.Errorf("got %+v", f)
+	}
+}
+
 func TestWrongTagIsNamed(t *testing.T) {
 	for tags, want := range map[string]string{
 		"timeout=30":                     "tag reprise.timeout: ",

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 )
 
 func TestStepsToCheck(t *testing.T) {
@@ -17,8 +18,8 @@ func TestStepsToCheck(t *testing.T) {
 			return s.Open[id]
 		}
 	}
-	charge, ship := call(1, "charge", map[string]string{stepTag: "a", sagaTag: "s"}), call(2, "ship", nil)
-	refund := call(3, "refund", map[string]string{undoesTag: "a"})
+	charge, ship := call(1, "charge", map[string]string{decision.StepTag: "a", decision.SagaTag: "s"}), call(2, "ship", nil)
+	refund := call(3, "refund", map[string]string{decision.UndoesTag: "a"})
 	paid := func() { s.End(charge(), nil) }
 	const kept, unknown = `activity "charge" may not have been undone`, `the outcome of activity "ship" is unknown`
 	for name, c := range map[string]struct {

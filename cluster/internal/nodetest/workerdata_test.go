@@ -120,7 +120,7 @@ func TestMisspeltTagsOfAChild(t *testing.T) {
 			p.decide(p.next(), endAction(history.Completed, "1"))
 			w.endsAs(ref, history.Completed, "1")
 		}
-		if log := w.logged(); strings.Count(log, "unknown tag") != 1 || !strings.Contains(log, "tag=reprise.queueKey") {
+		if log := w.logged(); strings.Count(log, "unknown tag") != 1 || !strings.Contains(log, "reprise.queueKey") {
 			t.Errorf("want one warning of the tag:\n%s", log)
 		}
 	})

@@ -90,7 +90,7 @@ func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execu
 		return nil, err
 	}
 	x := newExecution(req.Key, req.Episodes)
-	x.readsTags = readsTags(req)
+	x.readsTags, x.calls.RefusesTags = readsTags(req), refusesTags(req)
 	if req.Kept != nil {
 		kept, err := req.Kept(ctx)
 		if err != nil {
@@ -144,9 +144,9 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 	byCode := episode.Worker != nil
 	episode.Unrecorded = refuseUpdates(req.Arrived)
 	if episode.Worker == nil || episode.Worker.Span == "" {
-		episode.Worker = cmp.Or(req.Worker, &history.WorkerState{ReadsTags: x.readsTags})
+		episode.Worker = cmp.Or(req.Worker, &history.WorkerState{ReadsTags: x.readsTags, RefusesTags: x.calls.RefusesTags})
 	} else {
-		episode.Worker.ReadsTags = x.readsTags
+		episode.Worker.ReadsTags, episode.Worker.RefusesTags = x.readsTags, x.calls.RefusesTags
 	}
 	if err := e.setOptions(x, episode.Decided); err != nil {
 		return history.Episode{}, err

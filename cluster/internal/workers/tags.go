@@ -2,22 +2,29 @@ package workers
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tasktags"
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/schedule"
 )
 
 // readsTags reports whether the tags of an execution's activities set their options. They do unless it began below
 // format level 6, so that no upgrade changes what a running execution does.
 func readsTags(req *leader.EpisodeRequest) bool {
 	return req.Worker == nil || req.Worker.ReadsTags
+}
+
+// refusesTags reports whether an unknown tag fails a call of the execution. For the same reason, it does not if the
+// execution began below [history.TagsLevel].
+func refusesTags(req *leader.EpisodeRequest) bool {
+	if req.Worker != nil {
+		return req.Worker.RefusesTags
+	}
+	return req.FormatLevel >= history.TagsLevel
 }
 
 // setOptions gives the activities that a worker has decided on the options that their tags ask for.
@@ -43,13 +50,11 @@ func (e *Executor) setOptions(x *execution, decided []history.Event) error {
 	return nil
 }
 
-// warnOfUnknownTags logs a tag of a new execution that looks like a setting, and is none.
+// warnOfUnknownTags logs a tag of a new execution that looks like a setting, and is none. Such a tag comes from a
+// stored run or schedule, or from a parent that does not refuse it.
 func (e *Executor) warnOfUnknownTags(key leader.ExecutionKey, tags map[string]string) {
-	for name := range tags {
-		if name != history.QueueTag && name != history.QueueKeyTag && name != schedule.TimeTag && !tasktags.IsSagaTag(name) &&
-			strings.HasPrefix(strings.ToLower(name), "reprise.") && e.mayWarnOfTag() {
-			e.cfg.Log.Warn("ignored an unknown tag of an instance", "taskhub", string(key.Hub), "instance", string(key.Instance), "tag", shown(name))
-		}
+	if err := decision.CheckInstanceTags(tags); err != nil && e.mayWarnOfTag() {
+		e.cfg.Log.Warn("ignored an unknown tag of an instance", "taskhub", string(key.Hub), "instance", string(key.Instance), "error", err)
 	}
 }
 
