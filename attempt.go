@@ -146,6 +146,7 @@ func Heartbeat(ctx context.Context, progress any) error {
 	if len(payload) > history.MaxProgressBytes {
 		return &PayloadError{"progress of the activity", fmt.Errorf("%w: %d bytes; at most %d are allowed", ErrTooLarge, len(payload), history.MaxProgressBytes)}
 	}
+	attemptmarks.NoteProgress(ctx, payload)
 	if p.Beat != nil {
 		p.Beat(payload)
 	}
@@ -159,6 +160,7 @@ func Progress[T any](ctx context.Context) (T, error) {
 	if !ok {
 		return *new(T), nil
 	}
+	attemptmarks.NoteResume(ctx, p.Saved)
 	return DecodePayload[T](inAttempt(ctx, p.Codec), "progress of the activity", p.Saved)
 }
 

@@ -249,7 +249,8 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 		r.bytes += failure.Bytes()
 		return
 	}
-	r.batch.Results = append(r.batch.Results, history.OperationResult{Result: result, Changed: e.hasChanged()})
+	changed := e.hasChanged()
+	r.batch.Results = append(r.batch.Results, history.OperationResult{Result: result, Changed: changed, ReadOnly: !changed && len(e.sent) == 0})
 	r.batch.Decided = append(r.batch.Decided, e.sent...)
 	r.info.NextID += int32(len(e.sent))
 	r.bytes += len(result) + e.sentBytes

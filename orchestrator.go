@@ -137,6 +137,7 @@ func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts 
 	}
 	a := &attempts{o: o, future: f, next: options.retries.inCode(o), about: history.CodeRetry{Kind: history.WaitsForChild, Name: d.name}}
 	recorded := o.firstInput(d.name, a.next != nil)
+	hadRun := false // an attempt has got the ID; one that found it taken must not replace that run
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
 		o.h.Recall(child, recorded)
@@ -144,7 +145,10 @@ func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts 
 		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
 			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet
 		}
-		p := o.h.StartChildAsOf(a.queueAge, child, settled)
+		p := o.h.StartChildAsOf(a.queueAge, hadRun, child, func(p *engine.Promise) {
+			hadRun = hadRun || p.Failure != nil && p.Failure.Type != history.FailureExists
+			settled(p)
+		})
 		f.trail.began(history.AwaitedStep{TaskID: p.ID(), Name: d.name, Child: child.Instance})
 		return p
 	}
@@ -161,8 +165,8 @@ func (d Orchestrator[In, Out]) Call(o *Orchestration, in In, opts ...ChildOption
 // StartDetached starts an orchestration without a parent, and returns its instance ID. The
 // orchestration does not depend on its starter, and its outcome is not reported to the
 // starter, unless that is an entity and wants it; see [TellEndTo]. If an instance has the chosen
-// ID, live or ended, nothing is started, and the starter is not told. So the same ID never runs
-// twice. The error says that the input or an option is invalid; [Retry] and [RetryWith] are not
+// ID, or has had it, nothing is started. The starter is not told, but the task hub keeps the start among its dropped
+// events. The error says that the input or an option is invalid; [Retry] and [RetryWith] are not
 // allowed.
 //
 // The orchestration is certain to be created, but that can be after its starter has ended. Until then, clients do not
@@ -257,10 +261,13 @@ func (f childOption) child(s *childOptions) { f(s) }
 // ChildID sets the instance ID. Without it, the ID is generated from the parent's
 // execution ID.
 //
-// If an instance has the ID, live or ended, it is left alone and the start fails with
-// [ErrInstanceExists]. The exception is an earlier sub-orchestration of the same parent that
-// has ended: it is replaced, so that the parent can repeat it. If the parent has canceled the earlier one,
-// the new one waits until that has ended, also after the parent has continued as new.
+// A chosen ID runs once: if a run has it, or has had it and was not purged by hand, the start fails with
+// [ErrInstanceExists]. That holds for a second call by the same parent, too, also after it has continued as new. These
+// replace the parent's earlier child instead:
+//
+//   - a further attempt of [Retry] or [RetryWith];
+//   - a call after the child was canceled, which waits until that has ended;
+//   - a call by a parent that was itself restarted or replaced, or that a rewind has taken back before the first call.
 //
 // The ID must not contain / \ # ? or control characters, must not begin with
 // @, and has a maximum length; see [history.ValidateOrchestrationID].

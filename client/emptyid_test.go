@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/reprise-run/reprise/history"
+
 	"github.com/reprise-run/reprise/api/durabletask"
 )
 
@@ -17,7 +19,7 @@ func TestEmptyID(t *testing.T) {
 		"then another ID": {[]StartOption{StartOnce(""), WithID("i")}, nil},
 		"once":            {[]StartOption{StartOnce("")}, ErrInvalid},
 		"once first":      {[]StartOption{StartOnce("i"), WithID("")}, ErrInvalid},
-		"replace":         {[]StartOption{WithID(""), ReplaceExisting()}, ErrInvalid},
+		"replace":         {[]StartOption{WithID(""), ReplaceExisting(history.Completed)}, ErrInvalid},
 	} {
 		var sent string
 		c := connect(t, []*fakeNode{{start: func(m *durabletask.CreateInstanceRequest) error {

@@ -27,7 +27,7 @@ func Signal[State, In, Out any](ctx context.Context, c *Client, e reprise.Entity
 	if err != nil {
 		return err
 	}
-	return c.SignalEntity(ctx, e.ID(), p.Name(), payload, opts...)
+	return c.signal(ctx, e.ID(), p.Name(), datum{payload, input}, opts)
 }
 
 // ReadEntity returns the newest committed state of an entity, and whether it has one. It
@@ -59,12 +59,17 @@ func WithSignalTrace(t history.Trace) SignalOption {
 // SignalEntity is like [Signal], with names and an encoded input. A nil input means that
 // there is none. The error is [ErrFull] if too many operations wait for the entity.
 func (c *Client) SignalEntity(ctx context.Context, id history.InstanceID, operation string, input history.Payload, opts ...SignalOption) error {
+	return c.signal(ctx, id, operation, datum{payload: input}, opts)
+}
+
+func (c *Client) signal(ctx context.Context, id history.InstanceID, operation string, input datum, opts []SignalOption) error {
+	c = c.identified(ctx, history.KindEntityOperationSignaled, id, operation, input)
 	what := c.sends(id, "signal", operation, "signal %q to %q")
 	if err := history.ValidateEntityID(id); err != nil {
 		return fmt.Errorf("signal: %w: %w", ErrInvalid, err)
 	}
 	req := &durabletask.SignalEntityRequest{
-		InstanceId: string(id), Name: operation, Input: wire.FromPayload(input), RequestTime: wire.FromTime(c.config.now()),
+		InstanceId: string(id), Name: operation, Input: wire.FromPayload(input.payload), RequestTime: wire.FromTime(c.config.now()),
 	}
 	for _, opt := range opts {
 		opt(req)

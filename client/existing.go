@@ -11,8 +11,12 @@ import (
 )
 
 // StartOnce sets the instance ID, and makes the start safe to repeat. If a live or ended run of the same orchestrator has
-// the ID, in any version, the start uses that run, and ignores its own input and options. If a run of another
-// orchestrator has it, the error is [ErrOtherOrchestrator]: that run gets no message, and is not replaced.
+// the ID, in any version, the start uses that run, and ignores its own options. These are errors, and start nothing:
+//
+//   - [ErrOtherInput]: that run has got another input. Times in the input do not count, nor does encryption. A start with
+//     a message is not compared.
+//   - [ErrOtherOrchestrator]: a run of another orchestrator has the ID. It gets no message, and is not replaced.
+//   - [ErrAlreadyRan]: retention has deleted the run, so there is no result.
 //
 // Together with [ReplaceExisting], it uses the runs that are not replaced. This tries a failed order again, and
 // otherwise returns the first result:
@@ -28,19 +32,15 @@ func StartOnce(id history.InstanceID) StartOption {
 }
 
 // ReplaceExisting makes a start replace the instance that has the ID, if that has one of the
-// statuses. Without statuses, it replaces any instance that has ended. A live instance is
-// terminated first.
+// statuses. That also holds after retention has deleted it. A live instance is terminated first.
 //
 // The old result or failure, the history and the untaken events are deleted. All activities run
 // again, with new idempotency keys.
 //
 // If you use an order number as the idempotency key instead, a refunded order needs a new one. Handles of the old
 // run return [ErrReplaced]; [Attach] returns a handle for whichever run has the ID.
-func ReplaceExisting(statuses ...history.Status) StartOption {
-	if len(statuses) == 0 {
-		statuses = endedStatuses
-	}
-	return func(s *start) { s.replaced = append(s.replaced, statuses...) }
+func ReplaceExisting(status history.Status, more ...history.Status) StartOption {
+	return func(s *start) { s.replaced = append(append(s.replaced, status), more...) }
 }
 
 // The statuses of existing instances.
@@ -51,14 +51,16 @@ var (
 
 // reusePolicy returns what the node does if an instance has the ID. It is never nil, because
 // without a policy a node of release 0.6 may replace an instance that has ended.
-func (s *start) reusePolicy() *durabletask.OrchestrationIdReusePolicy {
+func (s *starting) reusePolicy() *durabletask.OrchestrationIdReusePolicy {
 	// With this action, a node also replaces a live instance if its status is in the list.
 	m := &durabletask.OrchestrationIdReusePolicy{
 		Action:            durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE,
 		ReplaceableStatus: statusesToWire(s.replaced),
 	}
-	if s.once {
+	if s.once || s.hasMessage {
 		m.Action = durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
+	}
+	if s.once {
 		m.UsedStatus = statusesToWire(append(slices.Clone(liveStatuses), endedStatuses...))
 	}
 	return m
@@ -90,6 +92,8 @@ func (s *starting) explain(ctx context.Context, err error) error {
 	found := s.client.withExisting(ctx, s.id, err)
 	exists, ok := errors.AsType[*ExistsError](found)
 	switch {
+	case ok && errors.Is(err, ErrOtherInput):
+		return &callError{err.Error(), errors.Join(exists, ErrOtherInput)}
 	case !ok || !errors.Is(err, ErrOtherOrchestrator):
 		return found
 	case exists.Instance.Name == s.name: // it was replaced meanwhile
@@ -102,7 +106,7 @@ func (s *starting) explain(ctx context.Context, err error) error {
 // withExisting adds the existing instance to the error of a start, if the instance can be
 // read.
 func (c *Client) withExisting(ctx context.Context, id history.InstanceID, err error) error {
-	if !errors.Is(err, ErrExists) {
+	if !errors.Is(err, ErrExists) || errors.Is(err, ErrAlreadyRan) {
 		return err
 	}
 	in, readErr := c.Status(ctx, id)

@@ -31,7 +31,7 @@ func TestPolicyOfAStart(t *testing.T) {
 	}{
 		"default":               {nil, 0, 0},
 		"use":                   {[]StartOption{StartOnce("i")}, 0, 7},
-		"replace":               {[]StartOption{ReplaceExisting()}, 4, 0},
+		"replace":               {[]StartOption{ReplaceExisting(history.Completed, history.Canceled)}, 2, 0},
 		"replace a live one":    {[]StartOption{ReplaceExisting(history.Running)}, 1, 0},
 		"try again if it fails": {[]StartOption{ReplaceExisting(history.Failed), StartOnce("i")}, 1, 7},
 	} {

@@ -13,7 +13,9 @@ type contextKey struct{}
 //
 //	err := client.Raise(ctx, client.From(ctx), order, Paid, receipt)
 //
-// An activity may run more than once, and then its calls are repeated too.
+// An activity may run more than once. Its events, updates, signals, calls of entities and starts still take effect once:
+// each gets a message ID from the activity's key, the receiver, the name, the data without its times, and its count
+// among equal ones. That also holds for another client that gets the activity's context. [Client.WithMessageID] overrides it.
 //
 // The packages embedded, worker and reprisetest supply the client. From panics if ctx has none; see [ContextWith].
 func From(ctx context.Context) *Client {
@@ -24,6 +26,7 @@ func From(ctx context.Context) *Client {
 	lent := *c
 	if hub := reprise.AttemptWithoutKey(ctx).TaskHub; hub != "" {
 		lent = *c.InTaskHub(hub)
+		lent.config.activity = ctx
 	}
 	lent.borrowed = true
 	return &lent

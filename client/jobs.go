@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
@@ -36,17 +37,25 @@ type Job struct {
 }
 
 // JobOption configures [Client.StartJob].
-type JobOption func(*reprisev1.StartJobRequest)
+type JobOption func(*jobStart)
+
+type jobStart struct {
+	*reprisev1.StartJobRequest
+	repeats bool
+}
+
+// RepeatAllSteps is [AllowRepeats] for a job. Each job with [history.Restart] needs it.
+func RepeatAllSteps() JobOption { return func(r *jobStart) { r.repeats = true } }
 
 // AnyNumber lets a job change any number of orchestrations. Without it, more than 100 are refused.
-func AnyNumber() JobOption { return func(r *reprisev1.StartJobRequest) { r.Confirmed = true } }
+func AnyNumber() JobOption { return func(r *jobStart) { r.Confirmed = true } }
 
 // Exactly lets a job change n orchestrations. If another number matches, the job does not start.
 func Exactly(n int) JobOption {
 	if n <= 0 {
 		n = -1 // on the wire, 0 says that no number is expected
 	}
-	return func(r *reprisev1.StartJobRequest) { r.Expected = int64(n) }
+	return func(r *jobStart) { r.Expected = int64(n) }
 }
 
 // StartJob changes all orchestrations that fit a filter and were created before this call. It returns the
@@ -59,8 +68,12 @@ func (c *Client) StartJob(ctx context.Context, f Filter, change Change, opts ...
 		return "", 0, err
 	}
 	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change.WithDefaults())}
+	start := jobStart{StartJobRequest: req}
 	for _, opt := range opts {
-		opt(req)
+		opt(&start)
+	}
+	if change.Action == history.Restart && !start.repeats {
+		return "", 0, fmt.Errorf("start a job: %w", errRepeats("RepeatAllSteps()"))
 	}
 	what := c.general("job", "start a job")
 	what.identity = true

@@ -14,11 +14,11 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ErrReplyGone means that an update with this message ID came before, and its reply found no room, or was
-// purged. The update was not repeated.
+// ErrReplyGone means that an update or a call of an entity with this message ID came before, and its reply found no room,
+// or was purged. It was not repeated.
 var ErrReplyGone = errors.New("the reply is gone")
 
-// WithMessageID returns a client for one event, update or signal that may be sent several times, also by other
+// WithMessageID returns a client for one event, update, signal or call of an entity that may be sent several times, also by other
 // processes:
 //
 //	err := client.Raise(ctx, c.WithMessageID(webhook.ID), order, Paid, payment)
@@ -27,7 +27,7 @@ var ErrReplyGone = errors.New("the reply is gone")
 // That holds after the run has ended, or was replaced or purged. A message that the cluster has refused does not
 // use up its ID, nor does an update that got [ErrNoHandler].
 //
-// The ID applies to [Raise], [Update], [Signal], [RunAndRaise] and [RunAndUpdate], and to their untyped and prepared
+// The ID applies to [Raise], [Update], [Signal], [CallEntity], [RunAndRaise] and [RunAndUpdate], and to their untyped and prepared
 // forms. Other calls that change an instance fail with [ErrInvalid]. Both clients share their connections.
 func (c *Client) WithMessageID(id string) *Client {
 	other := *c
@@ -48,7 +48,7 @@ func (c *Client) check(what call) error {
 	case c.badHub != nil || c.messageID == nil || !what.identity:
 		return c.badHub
 	case !what.message:
-		return fmt.Errorf("it has the message ID %q, but only events, updates and signals can have one", *c.messageID)
+		return fmt.Errorf("it has the message ID %q, but only events, updates, signals and calls of entities can have one", *c.messageID)
 	}
 	return history.ValidateMessageID(*c.messageID)
 }

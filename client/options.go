@@ -30,6 +30,8 @@ type config struct {
 	givenOnly bool          // learn no addresses
 	around    []Interceptor // outermost first
 
+	activity context.Context // of [From]; nil: none
+
 	patienceSet  bool           // by the caller
 	overloadWait *time.Duration // nil: the default
 }
@@ -80,11 +82,12 @@ type start struct {
 	// What happens if an instance has the ID; by default, the start fails.
 	replaced []history.Status
 	once     bool
+	value    any // the input, in a typed call
 }
 
-// WithID sets the instance ID. The default is random. If an instance has the ID, live or
-// ended, the start fails with [ErrExists], unless [ReplaceExisting] is given; to use that
-// instance, see [StartOnce]. The empty ID stands for a random one. With ReplaceExisting it is [ErrInvalid], because each
+// WithID sets the instance ID. The default is random. If a run has the ID, or has had it and was not purged by hand,
+// the start fails with [ErrExists], unless [ReplaceExisting] is given; to use that run, see [StartOnce].
+// The empty ID stands for a random one. With ReplaceExisting it is [ErrInvalid], because each
 // repeated start would make a new instance.
 func WithID(id history.InstanceID) StartOption {
 	return func(s *start) { s.id, s.emptyID = id, id == "" }

@@ -19,7 +19,7 @@ func Raise[T any](ctx context.Context, c *Client, id history.InstanceID, e repri
 	if err != nil {
 		return err
 	}
-	return c.RaiseEvent(ctx, id, e.Name(), payload, opts...)
+	return c.raise(ctx, id, e.Name(), datum{payload, data}, opts)
 }
 
 // RaiseOption configures [Raise].
@@ -31,13 +31,18 @@ func WithRaiseTrace(t history.Trace) RaiseOption { return func(c *Call) { c.Trac
 // RaiseEvent is like [Raise], with a name and encoded data. Errors: [ErrNotFound];
 // [ErrEnded] if the instance has ended; [ErrFull] if too many events wait for it.
 func (c *Client) RaiseEvent(ctx context.Context, id history.InstanceID, name string, data history.Payload, opts ...RaiseOption) error {
+	return c.raise(ctx, id, name, datum{payload: data}, opts)
+}
+
+func (c *Client) raise(ctx context.Context, id history.InstanceID, name string, data datum, opts []RaiseOption) error {
+	c = c.identified(ctx, history.KindEventRaised, id, name, data)
 	what := c.sends(id, "raise", name, "raise event %q for %q")
 	for _, opt := range opts {
 		opt(what.info)
 	}
 	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
 		req := &durabletask.RaiseEventRequest{
-			InstanceId: string(id), Name: name, Input: wire.FromPayload(data),
+			InstanceId: string(id), Name: name, Input: wire.FromPayload(data.payload),
 			RefuseEnded:        true,
 			Tags:               what.info.MessageTags,
 			ParentTraceContext: wire.FromTrace(what.info.Trace.Clean()), // an interceptor may have changed it

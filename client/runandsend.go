@@ -20,7 +20,7 @@ import (
 
 // RunAndRaise raises an event for the open run that has the ID of [StartOnce]. If there is none, it starts one whose first
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
-// refers to the run that accepted the event. With [WithID], that can be a run of another orchestrator.
+// refers to the run that accepted the event. A run of another orchestrator gets no event; see [ErrOtherOrchestrator].
 //
 // To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. That run also
 // gets the event if the open one completes without taking it. So the handle's result does not say that the code
@@ -67,7 +67,7 @@ func RunAndUpdate[In, Out, U, R any](ctx context.Context, c *Client, d reprise.O
 
 // StartAndRaise is like [RunAndRaise], with names and encoded values. started says whether the event has begun a new run.
 func (c *Client) StartAndRaise(ctx context.Context, name string, input history.Payload, event string, data history.Payload, opts ...StartOption) (id history.InstanceID, started bool, err error) {
-	s, err := c.newSending(name, input, event, data, opts)
+	s, err := c.newSending(name, input, event, datum{payload: data}, opts)
 	if err != nil {
 		return "", false, err
 	}
@@ -94,7 +94,7 @@ type sending struct {
 	*starting
 	update  bool
 	message string
-	data    history.Payload
+	data    datum
 }
 
 // newSending encodes the values of a start with a message. The text names the data in errors.
@@ -107,10 +107,10 @@ func newSending[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input I
 	if err != nil {
 		return nil, err
 	}
-	return c.newSending(d.Name(), payload, message, encoded, opts)
+	return c.newSending(d.Name(), payload, message, datum{encoded, data}, opts)
 }
 
-func (c *Client) newSending(name string, input history.Payload, message string, data history.Payload, opts []StartOption) (*sending, error) {
+func (c *Client) newSending(name string, input history.Payload, message string, data datum, opts []StartOption) (*sending, error) {
 	s, err := c.newStart(name, input, opts)
 	switch {
 	case err != nil:
@@ -120,6 +120,7 @@ func (c *Client) newSending(name string, input history.Payload, message string, 
 	case slices.ContainsFunc(s.replaced, func(status history.Status) bool { return !status.Ended() }):
 		return nil, fmt.Errorf("start %q with %q: %w: an open run gets the message, so only ended ones can be replaced", s.id, message, ErrInvalid)
 	}
+	s.hasMessage = true
 	return &sending{starting: s, message: message, data: data}, nil
 }
 
@@ -132,9 +133,9 @@ func (s *sending) call() call {
 }
 
 func (s *sending) request() *reprisev1.SendMessageRequest {
-	var m proto.Message = &durabletask.RaiseEventRequest{InstanceId: string(s.id), Name: s.message, Input: wire.FromPayload(s.data), Tags: s.info.MessageTags}
+	var m proto.Message = &durabletask.RaiseEventRequest{InstanceId: string(s.id), Name: s.message, Input: wire.FromPayload(s.data.payload), Tags: s.info.MessageTags}
 	if s.update {
-		m = &reprisev1.UpdateInstanceRequest{InstanceId: string(s.id), Name: s.message, Input: wire.FromPayload(s.data), Tags: s.info.MessageTags}
+		m = &reprisev1.UpdateInstanceRequest{InstanceId: string(s.id), Name: s.message, Input: wire.FromPayload(s.data.payload), Tags: s.info.MessageTags}
 	}
 	req := s.client.wrap(m)
 	req.Start = s.starting.request()
@@ -142,6 +143,11 @@ func (s *sending) request() *reprisev1.SendMessageRequest {
 }
 
 func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, err error) {
+	kind := history.KindEventRaised
+	if s.update {
+		kind = history.KindUpdateRequested
+	}
+	s.identifyAs(ctx, kind, s.message, s.data)
 	what := s.call()
 	err = s.client.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		m, err = sendMessage(ctx, conn, s.request(), opts)
@@ -153,7 +159,9 @@ func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, e
 	if err = s.explain(ctx, err); errors.Is(err, ErrExists) && !errors.Is(err, ErrOtherOrchestrator) {
 		both := errors.Join(err, ErrNotTaken)
 		text := "the instance has ended; client.ReplaceExisting(history.Completed) starts the next run if it has completed"
-		if exists := new(ExistsError); errors.As(both, &exists) {
+		if errors.Is(err, ErrAlreadyRan) {
+			text += "; retention has deleted it"
+		} else if exists := new(ExistsError); errors.As(both, &exists) {
 			status := exists.Instance.Status
 			text = "the instance has ended: " + ended.Advice(status, "Client.Rewind", fmt.Sprintf("client.ReplaceExisting(history.%v)", status))
 		}

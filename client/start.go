@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,7 +22,7 @@ import (
 // when the start is committed. A nil input means that there is none. If no node has code
 // for the name, the instance waits for such a node.
 //
-// Errors: [ErrExists], which is an *[ExistsError]; [ErrTooLarge], [ErrInvalid],
+// Errors: [ErrExists], which is an *[ExistsError] or [ErrAlreadyRan]; [ErrTooLarge], [ErrInvalid],
 // [ErrOverloaded], [ErrUnavailable], and that of the context. After the last two, the instance may
 // have been started, unless the error is also ErrOverloaded. Repeat the call with [StartOnce] and the same ID.
 func (c *Client) Start(ctx context.Context, name string, input history.Payload, opts ...StartOption) (history.InstanceID, error) {
@@ -34,8 +36,9 @@ func (c *Client) start(ctx context.Context, name string, input history.Payload, 
 	if err != nil {
 		return "", "", err
 	}
+	s.identify(ctx)
 	var m *durabletask.CreateInstanceResponse
-	err = c.do(ctx, s.call("start"), func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+	err = s.client.do(ctx, s.call("start"), func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		m, err = durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 		return err
 	})
@@ -58,11 +61,12 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 	if err != nil {
 		return Instance{}, err
 	}
+	s.identify(ctx)
 	what := s.call("execute")
 	what.long = true
 	var m *reprisev1.ExecuteInstanceResponse
 	began := time.Now()
-	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+	err = s.client.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		if time.Since(began) > executeRepeats {
 			started, err := durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 			m = &reprisev1.ExecuteInstanceResponse{ExecutionId: started.GetExecutionId()}
@@ -89,6 +93,10 @@ type starting struct {
 	info   *Call
 
 	randomID bool
+	digest   history.InputDigest
+	// messageID is set for the start of an activity, unless it comes with a message.
+	messageID  string
+	hasMessage bool
 }
 
 func (c *Client) newStart(name string, input history.Payload, opts []StartOption) (*starting, error) {
@@ -101,6 +109,8 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	}
 	if s.id == "" {
 		s.id, s.randomID = history.InstanceID(newID()), true
+	} else {
+		s.digest = c.inputDigest(datum{input, s.value})
 	}
 	if err := history.ValidateOrchestrationID(s.id); err != nil {
 		return nil, fmt.Errorf("start: %w: %w", ErrInvalid, err)
@@ -111,11 +121,35 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	return s, nil
 }
 
+// identify makes the start of an activity take effect once. One that is to try a failed run again must not get that
+// run's answer, and cannot repeat one that has completed.
+func (s *starting) identify(ctx context.Context) {
+	if !slices.Contains(s.replaced, history.Failed) || slices.Contains(s.replaced, history.Completed) {
+		s.messageID = s.identifyAs(ctx, history.KindExecutionStarted, s.name, datum{s.input, s.value})
+	}
+}
+
+// identifyAs returns the message ID that the client has got in an activity, or "". It also replaces a random instance ID.
+func (s *starting) identifyAs(ctx context.Context, kind history.Kind, name string, d datum) string {
+	to := s.id
+	if s.randomID {
+		to = ""
+	}
+	c := s.client.identified(ctx, kind, to, name, d)
+	if c == s.client {
+		return ""
+	}
+	if s.client = c; s.randomID {
+		s.id, s.once = history.InstanceID(strings.TrimPrefix(*c.messageID, history.ActivityMessage)), true
+	}
+	return *c.messageID
+}
+
 // call describes the call that makes the start.
 func (s *starting) call(operation string) call {
 	what := s.client.changes(s.id, operation, "%s %q", operation, s.id)
 	what.scheduled = s.at.After(s.client.config.now())
-	s.info = what.info
+	s.info, what.message = what.info, s.messageID != ""
 	s.info.Name, s.info.Tags, s.info.Trace = s.name, maps.Clone(s.tags), s.trace
 	return what
 }
@@ -133,6 +167,8 @@ func (s *starting) request() *durabletask.CreateInstanceRequest {
 		ParentTraceContext:         wire.FromTrace(s.info.Trace.Clean()),
 		Queue:                      wire.FromQueueEntry(s.queue),
 		RandomId:                   s.randomID,
+		InputDigest:                s.digest,
+		MessageId:                  s.messageID,
 	}
 	if s.timeout != 0 {
 		req.Timeout = durationpb.New(s.timeout)

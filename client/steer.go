@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
@@ -43,12 +44,25 @@ func (c *Client) Resume(ctx context.Context, id history.InstanceID, reason strin
 }
 
 // RestartOption configures [Client.Restart].
-type RestartOption func(*durabletask.RestartInstanceRequest)
+type RestartOption func(*restart)
+
+type restart struct {
+	*durabletask.RestartInstanceRequest
+	allowed bool
+}
+
+// AllowRepeats accepts that a restart repeats all steps, also those that have had their effect. Each restart needs it.
+func AllowRepeats() RestartOption { return func(r *restart) { r.allowed = true } }
+
+// errRepeats refuses a restart. option is how a caller accepts it.
+func errRepeats(option string) error {
+	return &callError{"a restart runs all steps again, also those that have had their effect; rewind a failed run instead, or pass client." + option, ErrRefused}
+}
 
 // AsNew restarts an instance under another ID, and leaves the old one as it is, live or ended. An
 // empty ID becomes a random one.
 func AsNew(id history.InstanceID) RestartOption {
-	return func(r *durabletask.RestartInstanceRequest) {
+	return func(r *restart) {
 		if id == "" {
 			id = history.InstanceID(newID())
 		}
@@ -60,6 +74,8 @@ func AsNew(id history.InstanceID) RestartOption {
 // a parent. It returns the ID of the new instance when the start is committed. If the instance has
 // continued as new, the input is that of its last execution.
 //
+// All steps run again, with new idempotency keys, so the error is [ErrRefused] without [AllowRepeats].
+//
 // The new instance replaces the old one, whose result is deleted. So is its history, unless it has
 // steps to check. [AsNew] keeps the old one. The new instance gets none of its messages: send them again,
 // with new message IDs.
@@ -67,8 +83,12 @@ func AsNew(id history.InstanceID) RestartOption {
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
 func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...RestartOption) (history.InstanceID, error) {
 	req := &durabletask.RestartInstanceRequest{InstanceId: string(id)}
+	r := restart{RestartInstanceRequest: req}
 	for _, opt := range opts {
-		opt(req)
+		opt(&r)
+	}
+	if !r.allowed {
+		return "", fmt.Errorf("restart %q: %w", id, errRepeats("AllowRepeats()"))
 	}
 	m, err := ask(ctx, c, c.changes(id, "restart", "restart %q", id), durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.RestartInstance, req)
 	return history.InstanceID(m.GetInstanceId()), err

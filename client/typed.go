@@ -48,10 +48,8 @@ func prepare[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input In, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if v := d.VersionName(); v != "" {
-		opts = append([]StartOption{WithVersion(v)}, opts...)
-	}
-	return payload, opts, nil
+	typed := func(s *start) { s.version, s.value = d.VersionName(), input }
+	return payload, append([]StartOption{typed}, opts...), nil
 }
 
 // awaitOutput is like [output], but waits for a codec with a transient error.

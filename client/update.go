@@ -26,7 +26,7 @@ func Update[In, Out any](ctx context.Context, c *Client, id history.InstanceID, 
 	if err != nil {
 		return none, err
 	}
-	reply, err := c.AskUpdate(ctx, id, u.Name(), payload)
+	reply, err := c.askUpdate(ctx, id, u.Name(), datum{payload, in})
 	if err != nil {
 		return none, err
 	}
@@ -56,6 +56,23 @@ type Reply struct {
 // before it replied, and also [ErrNotTaken] if it is certain that the code never takes the update; [ErrFull];
 // [ErrReplyGone]. After ErrEnded alone, the update may have had an effect, or have one after a rewind.
 func (c *Client) AskUpdate(ctx context.Context, id history.InstanceID, name string, in history.Payload) (Reply, error) {
+	return c.askUpdate(ctx, id, name, datum{payload: in})
+}
+
+func (c *Client) askUpdate(ctx context.Context, id history.InstanceID, name string, in datum) (Reply, error) {
+	sender := c.identified(ctx, history.KindUpdateRequested, id, name, in)
+	reply, err := sender.sendUpdate(ctx, id, name, in.payload)
+	if err != nil || !reply.Refused || sender == c {
+		return reply, err
+	}
+	// The check may have refused it to an earlier attempt of the activity, and accept it now.
+	if attempt := reprise.AttemptWithoutKey(c.activityOf(ctx)).Number; attempt > 1 {
+		return c.WithMessageID(fmt.Sprint(*sender.messageID, "-", attempt)).sendUpdate(ctx, id, name, in.payload)
+	}
+	return reply, nil
+}
+
+func (c *Client) sendUpdate(ctx context.Context, id history.InstanceID, name string, in history.Payload) (Reply, error) {
 	what := c.sends(id, "update", name, "update %q of %q")
 	what.long = true
 	var m *reprisev1.UpdateInstanceResponse

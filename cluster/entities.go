@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -148,6 +149,17 @@ const maxRedatedCalls = 5
 // the operation runs only once. A request without an identity gets one. Errors: [ErrUnavailable],
 // and those of [leader.Leader.Call].
 func (n *Node) CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error) {
+	if req.MessageID != "" {
+		if err := n.router.AwaitLayout(ctx); err != nil {
+			return history.OperationResult{}, err
+		}
+	}
+	if req.MessageID != "" && n.layouts.FormatLevel() < history.CallIDLevel {
+		if !strings.HasPrefix(req.MessageID, history.ActivityMessage) {
+			return history.OperationResult{}, fmt.Errorf("%w: a call can have a message ID from format level %d on", ErrNeedsUpgrade, history.CallIDLevel)
+		}
+		req.MessageID = "" // the activity must go on working during the upgrade
+	}
 	if req.Identity.ID != "" {
 		return route.Call.Await(ctx, n.router, req)
 	}

@@ -221,7 +221,8 @@ func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 			return false
 		}
 	}
-	return true
+	sizes, err := n.router.CountHubs(ctx, n.layouts.Current(), hub) // only these tell of the marks of used IDs
+	return err == nil && sizes[hub].Bytes == 0
 }
 
 const (

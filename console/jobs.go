@@ -93,7 +93,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
 	}
 	p.do = func() (string, error) {
-		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)))
+		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)), client.RepeatAllSteps()) // the dialog has said so
 		return v.To("jobs"), err
 	}
 	return p, nil

@@ -68,7 +68,9 @@ func start(ctx context.Context, v *visit) (string, error) {
 		return v.Of(id), startAndRaise(ctx, v.client.WithMessageID(form), name, v.data(), id, event, data, replace)
 	}
 	_, err := v.client.Start(ctx, name, v.data(), append(only(generated, client.StartOnce(id)), client.WithID(id))...)
-	if errors.Is(err, client.ErrExists) {
+	if errors.Is(err, client.ErrAlreadyRan) {
+		err = inputError{err}
+	} else if errors.Is(err, client.ErrExists) {
 		err = badInput("nothing was started, because the instance %q exists already. Search for it, or choose another ID", id)
 	}
 	return v.Of(id), err
@@ -90,7 +92,7 @@ func startAndRaise(ctx context.Context, c *client.Client, name string, input his
 		}
 	}
 	_, _, err := c.StartAndRaise(ctx, name, input, event, data, opts...)
-	if errors.Is(err, client.ErrOtherOrchestrator) {
+	if errors.Is(err, client.ErrOtherOrchestrator) || errors.Is(err, client.ErrAlreadyRan) {
 		return inputError{err}
 	}
 	if old := new(client.ExistsError); errors.As(err, &old) {

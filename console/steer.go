@@ -52,7 +52,7 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		}
 	case action.NewIDs:
 		if change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID"); change.NewIDs {
-			p.Verb, p.Danger = p.Verb+" under a new ID", false
+			p.Verb += " under a new ID"
 		}
 	case action.Undone:
 		change.Undone, change.Guard = history.Undone(v.Get("undone")), v.rewindGuard()
@@ -106,7 +106,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 	case history.Rewind:
 		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone, Guard: change.Guard})
 	case history.Restart:
-		id, err = c.Restart(ctx, id, only(change.NewIDs, client.AsNew(""))...)
+		id, err = c.Restart(ctx, id, append(only(change.NewIDs, client.AsNew("")), client.AllowRepeats())...)
 	case history.Purge:
 		_, err = c.Purge(ctx, id, only(change.Recursive, client.WithChildren())...)
 		return v.To("instances"), err

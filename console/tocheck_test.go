@@ -48,7 +48,7 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 			t.Error(purge.Consequences)
 		}
 
-		_, err = s.client.Restart(t.Context(), "o1")
+		_, err = s.client.Restart(t.Context(), "o1", client.AllowRepeats())
 		s.must(err)
 		s.expect(s.ask(approval, nil), http.StatusOK, "See its history")
 		s.expect(s.ask(approval, nil), http.StatusOK, "Idempotency key <code>shop/o1/")

@@ -112,8 +112,9 @@ func TestCommands(t *testing.T) {
 			t.Errorf("status: %+v", in)
 		}
 		c.run(t, "start", "hello", "--id", "idle").want(t, 5, "", "idle", "Terminated", "--replace Terminated")
-		c.run(t, "start", "hello", "--id", "idle", "--replace", "ended", "--input", "[]", "--wait").want(t, 0, "[]\n")
-		c.run(t, "start", "hello", "--id", "idle", "--once", "--input", `["Rome"]`, "--wait").want(t, 0, "[]\n")
+		c.run(t, "start", "hello", "--id", "idle", "--replace", "Terminated", "--input", "[]", "--wait").want(t, 0, "[]\n")
+		c.run(t, "start", "hello", "--id", "idle", "--once", "--input", "[]", "--wait").want(t, 0, "[]\n")
+		c.run(t, "start", "hello", "--id", "idle", "--once", "--input", `["Rome"]`).want(t, 5, "", "another input")
 	})
 	t.Run("not found", func(t *testing.T) {
 		for _, name := range []string{"status", "history", "wait", "watch", "terminate"} {

@@ -13,6 +13,10 @@ type childIDs struct {
 	reserved map[history.InstanceID]bool
 	// rewound is the execution that began with the last rewind.
 	rewound history.ExecutionID
+	// removed has the IDs of the children that rewinds have taken out of the history, until the code starts them again.
+	// moreRemoved is set if a rewind could not list all.
+	removed     map[history.InstanceID]bool
+	moreRemoved bool
 }
 
 // noteRewinds reads the events of an episode before the code runs. If a rewind goes back to the very
@@ -26,6 +30,7 @@ func (c *childIDs) noteRewinds(arrived []history.Event) {
 		if c.reserved == nil {
 			c.reserved = make(map[history.InstanceID]bool)
 		}
+		c.noteRemoved(e)
 		// The event of a fork lists no children, so a fork gets none of the other instance.
 		c.unused, c.kept, c.rewound = make(map[history.InstanceID]bool), make(map[int64][]history.InstanceID), b.Execution
 		for _, child := range b.Children {
@@ -35,6 +40,23 @@ func (c *childIDs) noteRewinds(arrived []history.Event) {
 			c.unused[child.Instance], c.reserved[child.Instance] = true, true
 		}
 	}
+}
+
+func (c *childIDs) noteRemoved(rewound history.Event) {
+	note, err := rewound.Note()
+	c.removed, c.moreRemoved = make(map[history.InstanceID]bool), err != nil || note.MoreRemoved > 0
+	for _, step := range note.Removed {
+		if child, ok := step.Body.(*history.SubOrchestrationInstanceCreated); ok {
+			c.removed[child.Instance] = true
+		}
+	}
+}
+
+// takeRemoved reports whether a child with a chosen ID may stand for one that a rewind has removed. The rewind decides
+// whether that runs again.
+func (c *childIDs) takeRemoved(id history.InstanceID) bool {
+	defer delete(c.removed, id)
+	return c.removed[id] || c.moreRemoved
 }
 
 // chooseID gives the child a generated instance ID if it has none. On replay the history says whether it got a

@@ -44,6 +44,7 @@ type notes struct {
 	acted        bool             // a step or a message was decided
 	inSaga       bool             // a saga has begun a step
 	queueAge     history.QueueAge // of the child that is being started
+	once         bool             // likewise
 	// gaveUp and woundDown are the positions of the episodes in which the last [Handle.WindDown] began and ended.
 	gaveUp, woundDown int64
 	// acts counts the steps and messages that are no undo. cleanedUp is the last episode that has ended a WindDown with any.
@@ -174,7 +175,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && key == "" && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && !unlisted && clockRead == 0 && !guarded && key == "" && (!writes || x.notes.queueAge == 0 && !x.notes.once) {
 		return
 	}
 	if x.replay.active {
@@ -185,7 +186,7 @@ func (x *Execution) annotate(e *history.Event) {
 		}
 	}
 	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled, Key: key}, maxMissingBytes
-	if note.Guarded, note.Unlisted = guarded, unlisted; local {
+	if note.Guarded, note.Unlisted, note.Once = guarded, unlisted, x.notes.once; local {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}
 		}

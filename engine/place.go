@@ -87,10 +87,13 @@ func without(all []*coroutine, c *coroutine) []*coroutine {
 	return slices.DeleteFunc(all, func(other *coroutine) bool { return other == c })
 }
 
-// StartChildAsOf is [Handle.StartChild] for a retry, which keeps the age of the first try in its queue. age may be 0.
-func (h *Handle) StartChildAsOf(age history.QueueAge, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
+// StartChildAsOf is [Handle.StartChild] for code that may retry. A retry keeps the age of the first try in its queue,
+// which may be 0. repeats says that an earlier try may have a run with the ID, which this one is to replace.
+func (h *Handle) StartChildAsOf(age history.QueueAge, repeats bool, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
 	h.checkUse("start something")
-	h.x.notes.queueAge = age
-	defer func() { h.x.notes.queueAge = 0 }()
+	x := h.x
+	once := child.Instance != "" && !x.childIDs.takeRemoved(child.Instance) && !repeats && !x.keys.ids.IsZero()
+	x.notes.queueAge, x.notes.once = age, once
+	defer func() { x.notes.queueAge, x.notes.once = 0, false }()
 	return h.StartChild(child, settled)
 }

@@ -2,12 +2,12 @@ package engine
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/steady"
 )
 
 // A step that runs later, or in another order, has other times of the clock and other new IDs in its input. It is still
@@ -26,8 +26,6 @@ const (
 	maxInherited = 1000
 	// recentReadings is how many readings of the clock a deadline is compared with.
 	recentReadings = 256
-	// maxOffset is how far from the clock a number can be a Unix time.
-	maxOffset = 400 * 24 * time.Hour
 )
 
 // origins knows the values that the code has got from the execution.
@@ -73,14 +71,14 @@ func (o *origins) tieFresh(key history.StepKey) {
 	o.endFresh()
 }
 
-// steady returns a steady form of a text, which may be the text itself. standIn returns false for data.
-func steady(text []byte, standIn func(v foundValue, text []byte) (string, bool)) []byte {
+// steadyForm returns a steady form of a text, which may be the text itself. standIn returns false for data.
+func steadyForm(text []byte, standIn func(v steady.Value, text []byte) (string, bool)) []byte {
 	var out []byte
 	copied := 0
-	for v := nextValue(text, 0); v.from < v.to; v = nextValue(text, v.to) {
-		if s, ok := standIn(v, text[v.from:v.to]); ok {
-			out = binary.AppendUvarint(append(append(out, text[copied:v.from]...), 0), uint64(len(s)))
-			out, copied = append(out, s...), v.to
+	for v := steady.Next(text, 0); v.From < v.To; v = steady.Next(text, v.To) {
+		if s, ok := standIn(v, text[v.From:v.To]); ok {
+			out = binary.AppendUvarint(append(append(out, text[copied:v.From]...), 0), uint64(len(s)))
+			out, copied = append(out, s...), v.To
 		}
 	}
 	if copied == 0 {
@@ -91,9 +89,9 @@ func steady(text []byte, standIn func(v foundValue, text []byte) (string, bool))
 
 // forKey returns the steady form for a key. inherited has the [inheritedIDs] of the run.
 func (o *origins) forKey(input []byte, now time.Time, inherited map[string]string) []byte {
-	return steady(input, func(v foundValue, text []byte) (string, bool) {
-		if v.form != formOfID {
-			_, ok := v.timeNear(now)
+	return steadyForm(input, func(v steady.Value, text []byte) (string, bool) {
+		if v.Form != steady.ID {
+			_, ok := v.TimeNear(now)
 			return "", ok
 		}
 		if place, ok := inherited[string(text)]; ok {
@@ -105,15 +103,15 @@ func (o *origins) forKey(input []byte, now time.Time, inherited map[string]strin
 
 // forReplay returns the steady form in which a replay compares inputs.
 func (o *origins) forReplay(input []byte, now time.Time) []byte {
-	return steady(input, func(v foundValue, text []byte) (string, bool) {
-		if v.form == formOfID {
+	return steadyForm(input, func(v steady.Value, text []byte) (string, bool) {
+		if v.Form == steady.ID {
 			return o.standInOfID(text)
 		}
-		nanos, ok := v.timeNear(now)
+		nanos, ok := v.TimeNear(now)
 		if !ok {
 			return "", false
 		}
-		offset, ok := o.offsetOf(nanos, v.form == formOfNumber)
+		offset, ok := o.offsetOf(nanos, v.Form == steady.Number)
 		return offset.String(), ok
 	})
 }
@@ -124,19 +122,6 @@ func (o *origins) standInOfID(id []byte) (string, bool) {
 	}
 	standIn, ok := o.made[string(id)]
 	return standIn, ok
-}
-
-// timeNear returns a time in nanoseconds. A number is one if it is at most maxOffset from now, in any unit.
-func (v foundValue) timeNear(now time.Time) (nanos int64, ok bool) {
-	if v.form == formOfTime {
-		return v.nanos, true
-	}
-	for _, unit := range timeUnits {
-		if v.number <= math.MaxInt64/unit && time.Unix(0, v.number*unit).Sub(now).Abs() <= maxOffset {
-			return v.number * unit, true
-		}
-	}
-	return 0, false
 }
 
 // offsetOf returns what the code has added to a reading of the clock to get a time. The fewer digits the time has, the
@@ -173,8 +158,8 @@ func (o *origins) offsetOf(nanos int64, isNumber bool) (time.Duration, bool) {
 // after a restore, but in the same places.
 func inheritedIDs(input []byte) map[string]string {
 	var all map[string]string
-	for v := nextValue(input, 0); v.from < v.to && len(all) < maxInherited; v = nextValue(input, v.to) {
-		if text := input[v.from:v.to]; v.form == formOfID && all[string(text)] == "" {
+	for v := steady.Next(input, 0); v.From < v.To && len(all) < maxInherited; v = steady.Next(input, v.To) {
+		if text := input[v.From:v.To]; v.Form == steady.ID && all[string(text)] == "" {
 			if all == nil {
 				all = make(map[string]string)
 			}

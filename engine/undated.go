@@ -9,22 +9,21 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/steady"
 )
 
 // Code that runs again after a rewind reads a later time. If it puts that into the input of a step that has acted, the
 // step must not act again. So two inputs are also the same if they differ only where both have a time of the clock.
 
 // clockTimes are the times of the episodes that rewinds have removed, and those that the code has read since. Each
-// is there as a Unix time in all timeUnits. It is nil before the first rewind.
+// is there as a Unix time in all steady.TimeUnits. It is nil before the first rewind.
 type clockTimes map[int64]bool
 
-var timeUnits = [...]int64{1, 1e3, 1e6, 1e9} // in nanoseconds
-
 func (c clockTimes) add(t time.Time) {
-	if c == nil || len(c) >= 2*len(timeUnits)*history.MaxRewoundTimes {
+	if c == nil || len(c) >= 2*len(steady.TimeUnits)*history.MaxRewoundTimes {
 		return
 	}
-	for _, unit := range timeUnits {
+	for _, unit := range steady.TimeUnits {
 		c[t.UnixNano()/unit] = true
 	}
 }
@@ -37,7 +36,7 @@ func (c clockTimes) has(text string) bool {
 		return c[n]
 	}
 	t, err := time.Parse(time.RFC3339Nano, text)
-	for _, unit := range timeUnits {
+	for _, unit := range steady.TimeUnits {
 		if err == nil && t.UnixNano()%unit == 0 && c[t.UnixNano()/unit] {
 			return true
 		}

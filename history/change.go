@@ -120,6 +120,9 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if c.Action == Rewind && f.WaitsFor == WaitsForDecision.String() {
 		action.Statuses = []string{Running.String()}
 	}
+	if c.Action == Restart && f.Parent == "" { // the restart of a parent repeats its children
+		f.TopLevel = true
+	}
 	if c.NewIDs { // the old orchestration stays as it is
 		return f, nil
 	}

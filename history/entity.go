@@ -76,4 +76,12 @@ type OperationResult struct {
 	Failure *Failure
 	// Changed is true if Go code has changed the state. Clients are not told; see [Note].Changed.
 	Changed bool `json:"-" msgpack:"-"`
+	// ReadOnly is true if Go code has neither changed the state nor sent anything.
+	ReadOnly bool `json:"-" msgpack:"-"`
 }
+
+// CallIDLevel is the format level from which a client's call of an entity can have a message ID.
+const CallIDLevel = 8
+
+// ActivityMessage begins the message IDs that a client derives in an activity.
+const ActivityMessage = "reprise.activity-"

@@ -61,6 +61,9 @@ func (c *checker) checkLists(r Reader) error {
 			c.bad("a list lacks %s", Describe([]byte(key), nil))
 		}
 	}
+	if err := countMarks(r, c.partition, tallies); err != nil {
+		return err
+	}
 	from, to := TableRange(c.partition, TableTallies)
 	err = Scan(r, from, to, func(key, value []byte) (bool, error) {
 		t, err := DecodeTally(value)

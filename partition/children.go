@@ -83,7 +83,7 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
 	child := Child{Instance: b.Instance, Execution: childExecution(a, r, taskID, b.Instance), Name: b.Name}
 	if b.Detached {
-		sendStart(a, r, taskID, child, b, 0, fx)
+		sendStart(a, r, taskID, child, b, history.Note{}, fx)
 		return nil
 	}
 	if fx.again != nil {
@@ -101,13 +101,13 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 	r.Children++
 	note, err := e.Note()
 	if child.HeldIn == 0 && err == nil {
-		sendStart(a, r, taskID, child, b, note.QueueAge, fx)
+		sendStart(a, r, taskID, child, b, note, fx)
 	}
 	return err
 }
 
-// sendStart sends the start of a child. age is that of its first try in a queue, or 0.
-func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, age history.QueueAge, fx *Effects) {
+// sendStart sends the start of a child. decided is the note of its decision.
+func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, decided history.Note, fx *Effects) {
 	started := &history.ExecutionStarted{
 		Name: b.Name, Version: b.Version, Input: b.Input, ExecutionID: child.Execution,
 		Trace: b.Trace, Tags: b.Tags, ScheduledStart: b.ScheduledStart, Queue: QueueOfChild(b),
@@ -136,7 +136,10 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
-	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age, Unclear: child.Unclear}
+	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: decided.QueueAge, Unclear: child.Unclear}
+	if decided.Once && fx.again == nil {
+		note.Run = r.StartedAs().Short()
+	}
 	note.Generated = b.Generated && fx.again == nil
 	if r.Entity == nil {
 		note.Caller, note.Home = r.Writer, r.Home
@@ -146,7 +149,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
-	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
+	if note.InSaga || note.Undone != "" || note.QueueAge != 0 || note.Run != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
@@ -361,15 +364,7 @@ func (r *Record) IsRunOf(name string) bool {
 	return r.Name == name || r.Worker != nil && strings.EqualFold(r.Name, name)
 }
 
-// MayReplace reports whether a start by another orchestration may replace an instance. It may if
-// both are children of the same parent, and the older one has ended: the parent retries it, or
-// runs again itself. Only a start from a worker replaces other instances that have ended.
-func MayReplace(r *Record, started *history.ExecutionStarted) bool {
-	sameParent := !started.Detached() && r.Parent != nil && r.Parent.Instance == started.Parent.Instance
-	return r.Status.Ended() && (sameParent || started.ReplacesEnded)
-}
-
-// RefuseStart returns the answer to a parent whose child was not started because an instance has
+// RefuseStart returns the answer to a parent whose child was not started because a run has or had
 // its ID. It returns nil if there is no parent.
 func RefuseStart(a Address, r *Record, started *history.ExecutionStarted) *OutboxMessage {
 	p := started.Parent

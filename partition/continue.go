@@ -103,7 +103,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it
 		next.Caller, next.Home = r.Caller, r.Home
 	}
-	if fx.Continued[0].Event.Extra, err = NextGeneration(s, t.Secret, a, next, r, false); err != nil {
+	if fx.Continued[0].Event.Extra, err = NextGeneration(s, t.Secret, a, next, r); err != nil {
 		return err
 	}
 	*r = *next

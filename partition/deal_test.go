@@ -337,6 +337,27 @@ func TestDealDroppedEvents(t *testing.T) {
 	}
 }
 
+func TestDealUsedIDs(t *testing.T) {
+	s, secret := newMapStore(), history.Secret("secret")
+	in := func(partitions, i int) Address {
+		id := history.InstanceID(fmt.Sprint("order-", i))
+		return NewAddress(evenly(partitions)(history.SlotOf("default", id)), "default", id)
+	}
+	for i := range 20 {
+		if err := KeepGeneration(s, secret, in(2, i), &Record{Name: "pay", Status: history.Completed, Generation: 1, Chosen: true}, Expired); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dealt, _ := mustDeal(t, s, 2, 5)
+	for i := range 20 {
+		a := in(5, i)
+		past, err := ReadPast(dealt, secret, a, nil)
+		if counted, _ := HasMarks(dealt, a.Partition, a.Hub); err != nil || past.Run == nil || !counted {
+			t.Errorf("%s has the past %+v, counted: %t: %v", a, past, counted, err)
+		}
+	}
+}
+
 // A dealer cannot hold a count for each list, so the parts must add up.
 func TestDealManyLists(t *testing.T) {
 	s := newMapStore()

@@ -30,7 +30,7 @@ func dealingOf(t Table) dealing {
 		TableChildren, TableFormer, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
 		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, // under the slot of the queue's name
-		TableLimiters, TableLimiterKeys, TablePurged, rows.TableGenerations:
+		TableLimiters, TableLimiterKeys, TablePurged:
 		return dealing{slot: slotAtFront}
 	case TableTimers:
 		return dealing{slot: slotOfTimer}
@@ -68,7 +68,9 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfListed, deal: (*Dealer).dealListed}
 	case TableWaits:
 		return dealing{slot: slotOfWait, deal: (*Dealer).dealListed}
-	case TableTallies: // counted anew from the three tables above
+	case rows.TableGenerations:
+		return dealing{slot: slotAtFront, deal: (*Dealer).dealGeneration}
+	case TableTallies: // counted anew from the four tables above
 		return dealing{deal: dropRow, gather: joinWith(joinTallies)}
 
 	case TableOutbox:

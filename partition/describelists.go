@@ -71,6 +71,9 @@ func describeTally(key, value []byte) (string, error) {
 	if err == nil && Table(key[rows.TableHeader]) == TableEntityStates {
 		return fmt.Sprintf("tallies %s entities: %d bytes", hub, t.Bytes), nil
 	}
+	if err == nil && Table(key[rows.TableHeader]) == rows.TableGenerations {
+		return fmt.Sprintf("tallies %s used IDs: %d bytes", hub, t.Bytes), nil
+	}
 	if err == nil && len(rest) < 2 {
 		err = rows.ErrShortKey
 	}

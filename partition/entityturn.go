@@ -57,7 +57,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 			fx.Sent = append(fx.Sent, replyMessage(a, r, call, t.Batch.Results[i]))
 		}
 		if reply := ReplyToClient(m.Event.Body, t.Batch.Results[i]); reply != nil {
-			if err := RecordReply(s, a, ByMinute, r.StartedAs(), reply, false); err != nil {
+			if err := recordResult(s, a, r, reply, t.Batch.Results[i]); err != nil {
 				return fx, err
 			}
 		}

@@ -25,41 +25,64 @@ func generationKey(secret history.Secret, a Address) []byte {
 	return append(binary.BigEndian.AppendUint16(key, uint16(history.SlotOf(a.Hub, a.ID))), hash[:]...)
 }
 
-// NextGeneration gives a new record its generation, and returns the Extra of its [history.ExecutionStarted]. before is the
-// record that it follows, or nil. generated says that nobody chose the ID. Without a secret, the execution gets no seed.
-func NextGeneration(s Reader, secret history.Secret, a Address, r, before *Record, generated bool) (extra []byte, err error) {
-	if r.Generation = 0; before != nil {
-		r.Generation = before.Generation
-	}
+// FirstGeneration gives the record of an ID that had none its generation, and returns the Extra of its
+// [history.ExecutionStarted]. generated says that nobody chose the ID. Without a secret, the execution gets no seed.
+func FirstGeneration(secret history.Secret, a Address, r *Record, past Past, generated bool) (extra []byte) {
 	if len(secret) == 0 {
-		return nil, nil
+		return nil
 	}
-	if before != nil || !generated {
-		if r.Generation == 0 {
-			if r.Generation, err = readGeneration(s, generationKey(secret, a)); err != nil {
-				return nil, fmt.Errorf("read the generation of %s: %w", a, err)
-			}
-		}
-		r.Generation++
+	if !generated {
+		r.Generation = past.generation + 1
 	}
-	return secret.Seed(a.Hub, a.ID, r.Generation).Extra(), nil
+	return secret.Seed(a.Hub, a.ID, r.Generation).Extra()
 }
 
-// KeepGeneration is called when a record is deleted. ran is false if no code of its execution has run.
-func KeepGeneration(s Store, secret history.Secret, a Address, r *Record, ran bool) error {
-	used := r.Generation
-	if !ran || r.Worker != nil { // other SDKs do not use the seed
-		used--
+// NextGeneration is [FirstGeneration] for a record that follows another one.
+func NextGeneration(s Reader, secret history.Secret, a Address, r, before *Record) (extra []byte, err error) {
+	past := Past{generation: before.Generation}
+	if r.Generation = before.Generation; r.Generation == 0 {
+		if past, err = ReadPast(s, secret, a, nil); err != nil {
+			return nil, err
+		}
 	}
-	if used <= 0 {
+	return FirstGeneration(secret, a, r, past, false), nil
+}
+
+// Deletion says why a record is deleted.
+type Deletion uint8
+
+// The deletions.
+const (
+	Purged   Deletion = iota // somebody has asked for it, which frees the ID
+	Expired                  // by retention, which leaves a mark; see usedids.go
+	Unqueued                 // by its queue; the ID is as used as before
+	NeverRan                 // likewise, before any code of the execution has run
+)
+
+// KeepGeneration is called when a record is deleted.
+func KeepGeneration(s Store, secret history.Secret, a Address, r *Record, why Deletion) error {
+	if r.Entity != nil || r.Generation == 0 && (len(secret) == 0 || looksGenerated(a.ID)) {
 		return nil
 	}
 	if len(secret) == 0 {
 		return fmt.Errorf("keep the generation of %s: this node does not know the cluster's secret yet", a)
 	}
-	c := pack.NewRecord(12, 1)
-	pack.Number(c, &used)
-	s.Set(generationKey(secret, a), c.W.Bytes())
+	key := generationKey(secret, a)
+	old, err := readGeneration(s, key)
+	if err != nil {
+		return fmt.Errorf("keep the generation of %s: %w", a, err)
+	}
+	row := generationRow{generation: r.Generation}
+	if why == NeverRan || r.Worker != nil { // other SDKs do not use the seed
+		row.generation--
+	}
+	switch row.generation = max(row.generation, old.generation); why {
+	case Expired:
+		row.mark = markOf(secret, a, r)
+	case Unqueued, NeverRan:
+		row.mark = old.mark
+	}
+	writeGeneration(s, key, old, row)
 	return nil
 }
 
@@ -74,18 +97,56 @@ func HasGeneratedID(id history.InstanceID, started *history.ExecutionStarted) bo
 		started.ExecutionID == history.ChildExecution(history.ExecutionID(parent), int32(decision))
 }
 
-func readGeneration(s Reader, key []byte) (int64, error) {
+// generationRow is what stays of an ID. The zero value is no row.
+type generationRow struct {
+	generation int64
+	mark
+}
+
+func (g generationRow) encode() []byte {
+	marked, child := g.hub != "", g.parent != 0
+	c := pack.NewRecord(64+len(g.hub)+len(g.name), pack.Count(1, marked, marked, marked, marked, len(g.input) > 0, g.anyCase, child, child, child))
+	g.fields(c)
+	return c.W.Bytes()
+}
+
+func (g *generationRow) fields(c *pack.Codec) {
+	pack.Number(c, &g.generation)
+	g.mark.fields(c)
+}
+
+// size returns what a row with a mark counts in its task hub: its key and its value.
+func (g generationRow) size() int64 { return int64(rows.TableHeader + 2 + 16 + len(g.encode())) }
+
+func readGeneration(s Reader, key []byte) (generationRow, error) {
 	value, err := s.Get(key)
 	if err != nil || value == nil {
-		return 0, err
+		return generationRow{}, err
 	}
 	return decodeGeneration(value)
 }
 
-func decodeGeneration(value []byte) (generation int64, err error) {
+// writeGeneration replaces the row old.
+func writeGeneration(s Store, key []byte, old, row generationRow) {
+	partition := binary.BigEndian.Uint32(key)
+	if old.hub != "" {
+		s.AddSize(marksKey(partition, old.hub), -old.size())
+	}
+	if row.hub != "" {
+		s.AddSize(marksKey(partition, row.hub), row.size())
+	}
+	if row.generation > 0 || row.hub != "" {
+		s.Set(key, row.encode())
+	} else if old.hub != "" {
+		s.Delete(key)
+	}
+}
+
+func decodeGeneration(value []byte) (g generationRow, err error) {
 	c := pack.OpenRecord(value)
-	pack.Number(c, &generation)
-	return generation, c.Close()
+	g.fields(c)
+	err = c.Close()
+	return g, err
 }
 
 func describeGeneration(key, value []byte) (string, error) {
@@ -96,6 +157,9 @@ func describeGeneration(key, value []byte) (string, error) {
 	if value == nil {
 		return text, nil
 	}
-	generation, err := decodeGeneration(value)
-	return fmt.Sprintf("%s: %d", text, generation), err
+	g, err := decodeGeneration(value)
+	if text = fmt.Sprintf("%s: %d", text, g.generation); g.hub != "" {
+		text += fmt.Sprintf(", used in %s by %q, %v", g.hub, g.name, g.status)
+	}
+	return text, err
 }

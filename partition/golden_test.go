@@ -170,6 +170,8 @@ func stored() map[string][2][]byte {
 		"purges":      {requestKey(NewAddress(7, "", ""), TableAnswers, ByMinute, at(63), "request-2", 0), purges.rows[string(requestKey(NewAddress(7, "", ""), TableAnswers, ByMinute, at(63), "request-2", 0))]},
 		"purged":      {purgedKey(7, history.SlotOf(anAddress.Hub, anAddress.ID)), encodeDue(at(63))},
 		"generation":  {generationKey(history.Secret("secret"), anAddress), {1, 0, 0x91, 3}},
+		"used-id":     {generationKey(history.Secret("secret"), anAddress), generationRow{3, mark{"default", history.Completed, 63, "order", history.DigestInput(nil, []byte("42")), true, 5, 7, 9}}.encode()},
+		"chosen-id":   {anAddress.RecordKey(), (&Record{Name: "order", Generation: 1, Chosen: true, Input: history.DigestInput(nil, []byte("42")), ParentRun: 9}).Encode()},
 		"generations": {anAddress.RecordKey(), (&Record{Name: "order", Generation: 3}).Encode()},
 		"kept-done":   {rows.PieceKey(keptProgressKey(anAddress, "fe/3"), 0), rows.PieceValue(1, (&kept{DoneKey: "fe/3"}).encode())},
 		"purged-hash": {[]byte(hashKeys[0]), hashes[hashKeys[0]]},

@@ -71,7 +71,7 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 			return err
 		}
 		b.Generated = false // it may have run before a rewind
-		sendStart(a, r, h.taskID, h.child, b, note.QueueAge, fx)
+		sendStart(a, r, h.taskID, h.child, b, note, fx)
 		if h.child.Ending {
 			fx.Sent = append(fx.Sent, messageTo(a, r, h.child.Instance, h.child.Execution, &history.ExecutionCancelRequested{Reason: h.child.Reason}))
 		}

@@ -14,7 +14,7 @@ func TestMisspeltKeyFailsOnlyAChildThatIsAwaited(t *testing.T) {
 		"awaited": {Tags: tags}, "detached": {Tags: tags, Detached: true}, "scheduled": {Tags: tags, Detached: true, TellEnd: "ended"},
 	} {
 		var fx Effects
-		sendStart(Address{ID: "parent"}, &Record{}, 1, Child{Instance: "child"}, &b, 0, &fx)
+		sendStart(Address{ID: "parent"}, &Record{}, 1, Child{Instance: "child"}, &b, history.Note{}, &fx)
 		started, ok := fx.Sent[0].Event.Body.(*history.ExecutionStarted)
 		if runs := ok && WhyNotQueued(Address{ID: "child"}, NewRecord(started, time.Time{})) == nil; runs != b.Detached {
 			t.Errorf("%s: it runs: %v", name, runs)

@@ -37,6 +37,9 @@ func PurgeEntity(s Store, a Address, r *Record, since time.Time) (newest time.Ti
 	if _, err := PurgeFailedSignals(s, a); err != nil {
 		return time.Time{}, err
 	}
+	if err := PurgeReplies(s, a); err != nil {
+		return time.Time{}, fmt.Errorf("purge the replies of %s: %w", a, err)
+	}
 	return forgetRequests(s, a, since)
 }
 

@@ -79,9 +79,17 @@ func measureHistory(s Reader, a Address, r *Record) error {
 	return nil
 }
 
-// ReadStateSizes calls fn with the size of all states of entities in a task hub. The empty hub stands for all.
-func ReadStateSizes(r Reader, partition uint32, hub history.TaskHub, fn func(history.TaskHub, int64)) error {
-	from := tallyPrefix(partition, TableEntityStates, hub)
+// ReadOtherSizes calls fn with what a task hub stores besides its orchestrations: once for the states of its entities, and
+// once for the marks of its used IDs. The empty hub stands for all.
+func ReadOtherSizes(r Reader, partition uint32, hub history.TaskHub, fn func(history.TaskHub, int64)) error {
+	if err := readSizes(r, partition, TableEntityStates, hub, fn); err != nil {
+		return err
+	}
+	return readSizes(r, partition, rows.TableGenerations, hub, fn)
+}
+
+func readSizes(r Reader, partition uint32, of Table, hub history.TaskHub, fn func(history.TaskHub, int64)) error {
+	from := tallyPrefix(partition, of, hub)
 	return Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		name, _, err := rows.CutText(key[rows.TableHeader+1:])
 		if err != nil {
@@ -89,7 +97,7 @@ func ReadStateSizes(r Reader, partition uint32, hub history.TaskHub, fn func(his
 		}
 		t, err := DecodeTally(value)
 		if err != nil {
-			return false, fmt.Errorf("read the size of the entities of task hub %q: %w", name, err)
+			return false, fmt.Errorf("read a size of task hub %q: %w", name, err)
 		}
 		fn(history.TaskHub(name), t.Bytes)
 		return true, nil

@@ -32,7 +32,7 @@ func TestChildOfWorkerReplacesEndedInstance(t *testing.T) {
 		_, fx := firstTurn(t, history.Episode{Worker: c.worker, Decided: []history.Event{
 			{Body: &history.SubOrchestrationInstanceCreated{Instance: c.child, Name: "n"}},
 		}})
-		if got := MayReplace(&Record{Status: c.status}, fx.Sent[0].Event.Body.(*history.ExecutionStarted)); got != c.want {
+		if got := MayReplace(&Record{Status: c.status}, fx.Sent[0].Event.Body.(*history.ExecutionStarted), 0); got != c.want {
 			t.Errorf("%s: replaced: %v", name, got)
 		}
 	}

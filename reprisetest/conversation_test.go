@@ -118,7 +118,7 @@ func TestConversationIsStoredOnce(t *testing.T) {
 		_, err = c.ForkWith(ctx, "chat", last, forkAs("fork"))
 		must(err)
 		verify("fork")
-		again, err := c.Restart(ctx, "fork", client.AsNew("again"))
+		again, err := c.Restart(ctx, "fork", client.AllowRepeats(), client.AsNew("again"))
 		must(err)
 		verify(again)
 

@@ -69,7 +69,7 @@ func TestDefaultVersionOfALaterStart(t *testing.T) {
 				t.Errorf("%s has begun in version %q, with status %s and start time %v: %v", id, in.Version, in.CustomStatus, in.ScheduledStart, err)
 			}
 			endNotary(t, c, id, "first second end")
-			_, err = c.Restart(ctx, id)
+			_, err = c.Restart(ctx, id, client.AllowRepeats())
 			in, errStatus := c.Status(ctx, id)
 			if succeeds(t, err, errStatus); in.Deadline.Sub(in.Created) != time.Minute {
 				t.Errorf("the restart of %s has a time limit of %v", id, in.Deadline.Sub(in.Created))

@@ -131,7 +131,7 @@ func TestStepsToCheckOfAnEternalRun(t *testing.T) {
 		if err := s.c.Terminate(t.Context(), "s", nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.c.Restart(t.Context(), "s"); err != nil {
+		if _, err := s.c.Restart(t.Context(), "s", client.AllowRepeats()); err != nil {
 			t.Fatal(err)
 		}
 		replaced := s.want("4 5 6", 2).Earlier[1].ID

@@ -45,7 +45,7 @@ func TestOrderComesTwice(t *testing.T) {
 			t.Errorf("%d attempts to charge, want 3", n)
 		}
 
-		again, err := place(client.ReplaceExisting())
+		again, err := place(client.ReplaceExisting(history.Completed))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,7 @@ func TestCancelJob(t *testing.T) {
 		}
 		limited := c.SetTaskHub(ctx, "default", &history.HubSettings{Limits: history.HubLimits{StartsPerSecond: 1}})
 		time.Sleep(time.Second) // a job changes instances that were created before it
-		id, _, err := c.StartJob(ctx, client.Filter{Name: "send"}, client.Change{Action: history.Restart})
+		id, _, err := c.StartJob(ctx, client.Filter{Name: "send"}, client.Change{Action: history.Restart}, client.RepeatAllSteps())
 		time.Sleep(5 * time.Second)
 		if err := errors.Join(limited, err, c.CancelJob(ctx, id)); err != nil {
 			t.Fatal(err)

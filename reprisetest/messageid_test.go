@@ -33,7 +33,7 @@ func TestMessageIDOfEvent(t *testing.T) {
 		wantBasket(t, first, "1saü")
 		wantKinds(t, raise("a"), nil)
 		wantKinds(t, raise("late"), client.ErrEnded)
-		again := putItem(t, c.WithMessageID("s"), "2", "s", client.ReplaceExisting())
+		again := putItem(t, c.WithMessageID("s"), "2", "s", client.ReplaceExisting(history.Completed))
 		if in, err := again.Status(ctx); err != nil || !in.Status.Ended() || len(in.Untaken) > 0 {
 			t.Fatalf("it is %v with the events %v; %v", in.Status, in.Untaken, err)
 		}
@@ -68,7 +68,7 @@ func TestMessageIDOfUpdate(t *testing.T) {
 		wantBasket(t, first, "1uu")
 		for _, pause := range []time.Duration{dose.Hunt(12*time.Minute, 25*time.Hour), 2 * time.Minute} {
 			time.Sleep(pause) // the second entry deletes the plain answers
-			putItem(t, c, "2", "a", client.ReplaceExisting())
+			putItem(t, c, "2", "a", client.ReplaceExisting(history.Completed))
 		}
 		update("small", 1, "1u", nil)
 		update("large", 1, strings.Repeat("1uu", 100_000), nil)
@@ -136,7 +136,7 @@ func TestMessageIDAfterRewind(t *testing.T) {
 				c, ctx := reprisetest.Start(t, r, reprisetest.Keep()).Client(), t.Context()
 				send := func(want string) {
 					t.Helper()
-					_, got, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+					_, got, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting(history.Completed))
 					if got != want || (err == nil) != (want != "") {
 						t.Fatalf("got %q, %v; want %q", got, err, want)
 					}
@@ -173,7 +173,7 @@ func TestMessageIDWithoutHandler(t *testing.T) {
 		c, ctx := n.Client(), t.Context()
 		send := func(id, want string, wantErr error) {
 			t.Helper()
-			_, got, err := client.RunAndUpdate(ctx, c.WithMessageID(id), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+			_, got, err := client.RunAndUpdate(ctx, c.WithMessageID(id), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting(history.Completed, history.Terminated))
 			if wantKinds(t, err, wantErr); got != want {
 				t.Fatalf("got %q, want %q", got, want)
 			}
@@ -199,22 +199,24 @@ func TestRefusedChildLeavesNoReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, parent := baskets(), reprise.NewOrchestrator[string, string]("parent")
 		full := reprise.InQueue(reprise.NewQueue("q", reprise.PerKey(1), reprise.RefuseWhenFull()), "k")
-		reprise.Bind(r, parent, func(o *reprise.Orchestration, _ string) (string, error) {
-			if _, err := basketCode.StartDetached(o, "", full); err != nil {
-				return "", err
+		reprise.Bind(r, parent, func(o *reprise.Orchestration, round string) (string, error) {
+			if round == "first" {
+				return basketCode.Call(o, "", reprise.ChildID("b"))
 			}
-			if _, err := basketCode.Call(o, "", reprise.ChildID("b")); err != nil {
+			if _, err := basketCode.StartDetached(o, "", full); err != nil {
 				return "", err
 			}
 			return basketCode.Call(o, "", reprise.ChildID("b"), full)
 		})
 		c, ctx := reprisetest.Start(t, r, reprisetest.Keep()).Client(), t.Context()
-		h, err := client.Run(ctx, c, parent, "")
+		h, err := client.Run(ctx, c, parent, "first", client.WithID("p"))
 		wantKinds(t, err, nil)
 		time.Sleep(time.Second) // simulated; the child begins
 		_, err = client.Update(ctx, c.WithMessageID("m"), "b", basketRepeat, 1)
 		wantKinds(t, errors.Join(err, client.Raise(ctx, c, "b", basketItem, ".")), nil)
 		_, err = h.Result(ctx)
+		wantKinds(t, err, nil)
+		_, err = client.Execute(ctx, c, parent, "second", client.WithID("p"), client.ReplaceExisting(history.Completed))
 		wantKinds(t, err, reprise.ErrQueueFull)
 		putItem(t, c, "", "a")
 		forgetAnswers(t, c)
@@ -273,7 +275,7 @@ func rewindPastAnUpdate(t *testing.T, rules rules, then string) {
 		send := func() error {
 			time.Sleep(time.Second) // simulated; the run gets as far as it can
 			rolledBack.Store(false)
-			_, _, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+			_, _, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting(history.Completed))
 			return err
 		}
 		_, err := client.Run(ctx, c, basketCode, "first", inBasket)

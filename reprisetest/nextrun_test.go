@@ -211,9 +211,9 @@ func TestUnseenEventMovesOn(t *testing.T) {
 		"not to another orchestrator": func(t *testing.T, c *client.Client) {
 			say(t, c, "1", "a")
 			_, err := client.RunAndRaise(t.Context(), c, talkRelay, "other", talkSay, "x", reopening...)
-			wantKinds(t, err, nil)
+			wantKinds(t, err, client.ErrOtherOrchestrator)
 			say(t, c, "2", "b")
-			wantTalks(t, c, "1:a 2:b", 0, 1)
+			wantTalks(t, c, "1:a 2:b", 0, 0)
 		},
 		"the starter still gets its result": func(t *testing.T, c *client.Client) {
 			h, err := client.RunAndRaise(t.Context(), c, talkCode, "1", talkSay, "a", reopening...)

@@ -146,7 +146,7 @@ func TestRulesThroughRepairs(t *testing.T) {
 				}
 
 				_, forked := c.ForkWith(ctx, "a", int(waiting.HistoryEvents), client.ForkOptions{ID: "b", Undone: history.Undone("").AllowRepeats()})
-				_, restarted := c.Restart(ctx, "a")
+				_, restarted := c.Restart(ctx, "a", client.AllowRepeats())
 				succeeds(t, forked, restarted)
 				sendCourier(t, c, "a", "last")
 				sendCourier(t, c, "b", "last")

@@ -225,7 +225,7 @@ func TestRewindRestartAndForkWaitForAPlace(t *testing.T) {
 
 		q.must(q.c.Rewind(q.Context(), "a", ""))
 		q.want("a=queued")
-		_, err = q.c.Restart(q.Context(), "b")
+		_, err = q.c.Restart(q.Context(), "b", client.AllowRepeats())
 		q.must(err)
 		q.want("a=queued b=queued c=working")
 		q.tell("c", "end")

@@ -35,7 +35,7 @@ func TestRestartKeepsMessageIDsAndShowsUntakenEvents(t *testing.T) {
 		}
 		stepsAtEnd(t, c)
 		wantRestartPreview(t, c, "with new message IDs")
-		_, err = c.Restart(ctx, "trip")
+		_, err = c.Restart(ctx, "trip", client.AllowRepeats())
 		if err := errors.Join(err, raise("old"), raise("new")); err != nil {
 			t.Fatal(err)
 		}

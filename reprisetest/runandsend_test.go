@@ -91,7 +91,7 @@ func TestRunAndRaise(t *testing.T) {
 		c, ctx := n.Client(), t.Context()
 		first := putItem(t, c, "1", "a")
 		n.Crash()
-		putItem(t, c, "2", ">", client.ReplaceExisting())
+		putItem(t, c, "2", ">", client.ReplaceExisting(history.Completed))
 		wantBasket(t, putItem(t, c, "3", "b"), "1ab")
 
 		for _, opt := range []client.StartOption{inBasket, client.StartOnce("b"), client.ReplaceExisting(history.Failed)} {
@@ -102,10 +102,10 @@ func TestRunAndRaise(t *testing.T) {
 			_, err := client.RunAndRaise(ctx, c, basketCode, "4", basketItem, "c", opt)
 			wantKinds(t, err, client.ErrInvalid)
 		}
-		_, _, err := c.StartAndRaise(ctx, "basket", nil, "", nil, inBasket, client.ReplaceExisting())
+		_, _, err := c.StartAndRaise(ctx, "basket", nil, "", nil, inBasket, client.ReplaceExisting(history.Completed))
 		wantKinds(t, err, client.ErrInvalid)
 
-		later := putItem(t, c, "5", "d", client.ReplaceExisting(), client.WithStartAt(time.Now().Add(time.Minute)))
+		later := putItem(t, c, "5", "d", client.ReplaceExisting(history.Completed), client.WithStartAt(time.Now().Add(time.Minute)))
 		putItem(t, c, "6", "e")
 		wantBasket(t, later, "5de")
 		_, err = first.Result(ctx)
@@ -125,7 +125,7 @@ func TestRunAndUpdate(t *testing.T) {
 		_, _, err := client.RunAndUpdate(ctx, c, basketCode, "2", basketRepeat, 1, inBasket)
 		wantKinds(t, err, client.ErrExists, client.ErrNotTaken)
 
-		h, _, err := client.RunAndUpdate(ctx, c, basketCode, "3", reprise.NewUpdate[int, int]("unknown"), 1, inBasket, client.ReplaceExisting())
+		h, _, err := client.RunAndUpdate(ctx, c, basketCode, "3", reprise.NewUpdate[int, int]("unknown"), 1, inBasket, client.ReplaceExisting(history.Completed))
 		wantKinds(t, err, client.ErrNoHandler)
 		wantBasket(t, h, "3")
 	})
@@ -143,7 +143,7 @@ func TestRunAndRaiseInQueue(t *testing.T) {
 		putItem(t, c, "4", "d", queued, client.WithID("waits"))
 		wantBasket(t, first, "1a")
 		wantBasket(t, second, "2bd")
-		if _, got, err := client.RunAndUpdate(ctx, c, basketCode, "5", basketRepeat, 1, inBasket, queued, client.ReplaceExisting()); got != "5u" || err != nil {
+		if _, got, err := client.RunAndUpdate(ctx, c, basketCode, "5", basketRepeat, 1, inBasket, queued, client.ReplaceExisting(history.Completed)); got != "5u" || err != nil {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	})
@@ -178,9 +178,9 @@ func TestRunAndUpdateDuringLastTurn(t *testing.T) {
 				_, _, err := client.RunAndUpdate(ctx, sender, basketCode, "2", basketRepeat, 1, id)
 				wantKinds(t, err, client.ErrExists, client.ErrNotTaken)
 
-				putItem(t, c, "3", "…", id, client.ReplaceExisting())
+				putItem(t, c, "3", "…", id, client.ReplaceExisting(history.Completed))
 				time.Sleep(late) // likewise
-				h, got, err := client.RunAndUpdate(ctx, sender, basketCode, "4", basketRepeat, 1, id, client.ReplaceExisting())
+				h, got, err := client.RunAndUpdate(ctx, sender, basketCode, "4", basketRepeat, 1, id, client.ReplaceExisting(history.Completed))
 				if got != "4u" || err != nil {
 					t.Fatalf("after %v: got %q, %v", late, got, err)
 				}
@@ -193,15 +193,15 @@ func TestRunAndUpdateDuringLastTurn(t *testing.T) {
 // The code has looked for an event and found none, so all later ones are for the next run.
 func TestRunAndRaiseDuringLastTurn(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		r, drain := baskets(), reprise.NewOrchestrator[reprise.None, string]("drain")
-		reprise.Bind(r, drain, func(o *reprise.Orchestration, _ reprise.None) (string, error) {
+		r, drain := baskets(), basketCode.Version("drain")
+		reprise.Bind(r, drain, func(o *reprise.Orchestration, _ string) (string, error) {
 			first, _, err1 := basketItem.TryReceive(o)
 			second, _, err2 := basketItem.TryReceive(o)
 			_, err3 := basketClose.Call(o, reprise.None{})
 			return first + second, errors.Join(err1, err2, err3)
 		})
 		c, ctx := start(t, r).Client(), t.Context()
-		h, err := client.RunAndRaise(ctx, c, drain, reprise.None{}, basketItem, "first", inBasket)
+		h, err := client.RunAndRaise(ctx, c, drain, "", basketItem, "first", inBasket)
 		wantKinds(t, err, nil)
 		var callers sync.WaitGroup
 		callers.Go(func() {
@@ -212,7 +212,7 @@ func TestRunAndRaiseDuringLastTurn(t *testing.T) {
 		for _, item := range []string{"a", "b", "a", "c"} {
 			time.Sleep(40 * time.Millisecond) // one after the other, within the last turn
 			callers.Go(func() {
-				if _, err := client.RunAndRaise(ctx, c.WithMessageID(item), basketCode, "1", basketItem, item, inBasket, client.ReplaceExisting()); err != nil {
+				if _, err := client.RunAndRaise(ctx, c.WithMessageID(item), basketCode, "1", basketItem, item, inBasket, client.ReplaceExisting(history.Completed)); err != nil {
 					t.Error(err)
 				}
 			})

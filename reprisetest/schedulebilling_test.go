@@ -161,7 +161,7 @@ func TestRepairsBillNoDayTwice(t *testing.T) {
 			if dry, err := b.c.Preview(ctx, last, client.Change{Action: history.Restart}); err != nil || !strings.Contains(dry.Refusal, "holds the last result") {
 				t.Errorf("preview of a restart of the last result: %+v, %v", dry, err)
 			}
-			if _, err := b.c.Restart(ctx, last); !errors.Is(err, client.ErrRefused) {
+			if _, err := b.c.Restart(ctx, last, client.AllowRepeats()); !errors.Is(err, client.ErrRefused) {
 				t.Errorf("restart of the last result: %v", err)
 			}
 			in, err := b.c.Status(ctx, failed)
@@ -173,7 +173,7 @@ func TestRepairsBillNoDayTwice(t *testing.T) {
 			if _, err := b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork"}); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart this run if it uses the last result") {
 				t.Errorf("fork of a billed week: %v", err)
 			}
-			_, err = b.c.Restart(ctx, last, client.AsNew("copy"))
+			_, err = b.c.Restart(ctx, last, client.AllowRepeats(), client.AsNew("copy"))
 			b.must(err)
 			b.wantEachDayOnce(4, "1")
 			_, err = b.c.ForkWith(ctx, failed, event, client.ForkOptions{ID: "fork", Undone: history.Undone("").AllowRepeats()})
@@ -234,7 +234,7 @@ func TestYearOfWeeklyBilling(t *testing.T) {
 		stopV3()
 		b.must(b.c.WithdrawRelease(ctx, "v3"))
 		b.must(b.c.EndCanary(ctx))
-		_, err := b.c.Restart(ctx, failed)
+		_, err := b.c.Restart(ctx, failed, client.AllowRepeats())
 		b.must(err)
 
 		failed, victim = b.after(40), n.Leader(schedule.EntityID("weekly"))

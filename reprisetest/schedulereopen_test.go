@@ -76,9 +76,9 @@ func (p payrolls) reopen(way string) (err error) {
 	case "rewind":
 		err = c.Rewind(ctx, p.failed, "")
 	case "restart":
-		_, err = c.Restart(ctx, p.failed)
+		_, err = c.Restart(ctx, p.failed, client.AllowRepeats())
 	case "copy":
-		_, err = c.Restart(ctx, p.failed, client.AsNew("copy"))
+		_, err = c.Restart(ctx, p.failed, client.AllowRepeats(), client.AsNew("copy"))
 	case "fork":
 		_, err = c.ForkWith(ctx, p.failed, 5, client.ForkOptions{ID: "copy", Undone: history.Undone("").AllowRepeats()})
 	}
@@ -146,7 +146,7 @@ func TestReopeningMeetsTheNextRun(t *testing.T) {
 			if err != nil || !slices.Equal(dry.Plan.Objections, []history.Objection{history.ObjectionLaterRun}) || p.reopen("rewind") == nil {
 				t.Errorf("%s: a rewind after the next run: %+v, %v", policy, dry, err)
 			}
-			if _, err := c.Restart(ctx, p.failed, client.AsNew(history.InstanceID(next))); !errors.Is(err, client.ErrExists) {
+			if _, err := c.Restart(ctx, p.failed, client.AllowRepeats(), client.AsNew(history.InstanceID(next))); !errors.Is(err, client.ErrExists) {
 				t.Errorf("%s: a restart under an ID in use: %v", policy, err) // it must leave no reservation behind
 			}
 			if err := c.RewindWith(ctx, p.failed, client.RewindOptions{Undone: history.Undone("").AllowRepeats()}); err != nil {

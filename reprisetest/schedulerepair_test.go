@@ -65,7 +65,7 @@ func TestJobRepairsScheduledRunsInTurn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, paid := failedPayrolls(t, c.rules, c.takes)
-				id, _, err := p.Client().StartJob(t.Context(), client.Filter{Name: c.only, Status: []history.Status{history.Failed}}, c.change)
+				id, _, err := p.Client().StartJob(t.Context(), client.Filter{Name: c.only, Status: []history.Status{history.Failed}}, c.change, client.RepeatAllSteps())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -86,7 +86,7 @@ func TestJobSkipsARunThatWasRepairedMeanwhile(t *testing.T) {
 		p, paid := failedPayrolls(t, newRules, 2*time.Minute)
 		var ids []string
 		for range 2 {
-			id, _, err := p.Client().StartJob(t.Context(), failedPayroll, client.Change{Action: history.Restart})
+			id, _, err := p.Client().StartJob(t.Context(), failedPayroll, client.Change{Action: history.Restart}, client.RepeatAllSteps())
 			if ids = append(ids, id); err != nil {
 				t.Fatal(err)
 			}
@@ -125,7 +125,7 @@ func TestHeldRunsDoNotStopTheRestOfAJob(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute) // simulated: two pages of runs fail
-		_, matched, err := c.StartJob(ctx, failedPayroll, client.Change{Action: history.Restart}, client.AnyNumber())
+		_, matched, err := c.StartJob(ctx, failedPayroll, client.Change{Action: history.Restart}, client.RepeatAllSteps(), client.AnyNumber())
 		if err != nil || matched < 210 {
 			t.Fatal(matched, err)
 		}

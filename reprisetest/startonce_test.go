@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -32,10 +33,11 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 			errs := map[string]error{}
 			_, errs["run"] = client.Run(ctx, c, refund, 0, once)
 			_, errs["execute"] = client.Execute(ctx, c, refund, 0, once)
-			_, errs["replace"] = client.Run(ctx, c, refund, 0, once, client.ReplaceExisting())
+			_, errs["replace"] = client.Run(ctx, c, refund, 0, once, client.ReplaceExisting(history.Completed))
 			_, errs["queue"] = client.Run(ctx, c, refund, 0, once, client.InQueue(onePerKey, "k"))
-			_, errs["event"] = client.RunAndRaise(ctx, c.WithMessageID("m"), refund, 0, amount, 99, once, client.ReplaceExisting())
+			_, errs["event"] = client.RunAndRaise(ctx, c.WithMessageID("m"), refund, 0, amount, 99, once, client.ReplaceExisting(history.Completed))
 			_, _, errs["update"] = client.RunAndUpdate(ctx, c.WithMessageID("m"), refund, 0, change, 99, once)
+			_, errs["event with WithID"] = client.RunAndRaise(ctx, c, refund, 0, amount, 99, client.WithID("o1"))
 			errs["outbox"] = deliver(client.PrepareRun(ctx, c, refund, 0, once))
 			errs["outbox with event"] = deliver(client.PrepareRunAndRaise(ctx, c, refund, 0, amount, 99, once))
 			for way, err := range errs {
@@ -53,7 +55,7 @@ func TestStartOnceUsesOnlyItsOwnOrchestrator(t *testing.T) {
 		}
 		time.Sleep(48 * time.Hour) // simulated; the refund comes two days later
 		refusesRefunds()
-		if got, err := client.Execute(ctx, c, place.Version("2"), 3, once); got != 7 || err != nil {
+		if got, err := client.Execute(ctx, c, place.Version("2"), 1, once); got != 7 || err != nil {
 			t.Errorf("the same order again: %d, %v", got, err)
 		}
 		if steps := node.Steps(); !slices.Equal(steps, []string{"place"}) {
@@ -73,10 +75,15 @@ func TestMessageOfStartOnceMovesOnToItsOrchestrator(t *testing.T) {
 		for _, d := range []reprise.Orchestrator[int, int]{chat, other} {
 			reprise.Bind(r, d, func(o *reprise.Orchestration, _ int) (int, error) { return 0, o.Sleep(time.Minute) })
 		}
+		asker := reprise.NewOrchestrator[int, int]("asker")
+		reprise.Bind(r, asker, func(o *reprise.Orchestration, _ int) (int, error) {
+			return 0, reprise.StartAndSend(o, other, 1, said, 1, reprise.ChildID("c"), reprise.ReplaceCompleted())
+		})
 		ctx, c := t.Context(), reprisetest.Start(t, r).Client()
 		_, started := client.Run(ctx, c, chat, 0, client.StartOnce("c"))
-		_, first := client.RunAndRaise(ctx, c, other, 1, said, 1, client.WithID("c"), client.ReplaceExisting())
-		_, second := client.RunAndRaise(ctx, c, chat, 2, said, 2, client.StartOnce("c"), client.ReplaceExisting())
+		_, first := client.Execute(ctx, c, asker, 0)
+		time.Sleep(time.Second) // simulated; its message arrives
+		_, second := client.RunAndRaise(ctx, c, chat, 2, said, 2, client.StartOnce("c"), client.ReplaceExisting(history.Completed))
 		time.Sleep(90 * time.Second) // simulated; the first run ends
 		in, err := c.Status(ctx, "c")
 		if err = errors.Join(started, first, second, err); err != nil || in.Name != "chat" || string(in.Input) != "2" || len(in.Untaken) != 2 || !in.Untaken[1].Replaced {

@@ -124,7 +124,7 @@ func TestOldHandleDoesNotReadItsSuccessor(t *testing.T) {
 		var handles [2]client.Handle[reprise.None]
 		for i := range handles {
 			var err error
-			if handles[i], err = client.Run(t.Context(), c, speaking, reprise.None{}, client.WithID("talk"), client.ReplaceExisting()); err == nil {
+			if handles[i], err = client.Run(t.Context(), c, speaking, reprise.None{}, client.WithID("talk"), client.ReplaceExisting(history.Completed)); err == nil {
 				_, err = handles[i].Result(t.Context())
 			}
 			if err != nil {

@@ -113,7 +113,7 @@ func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
 			}
 		}
 		want(2)
-		if _, err := c.Restart(t.Context(), "trip"); err != nil {
+		if _, err := c.Restart(t.Context(), "trip", client.AllowRepeats()); err != nil {
 			t.Fatal(err)
 		}
 		want(3)
@@ -143,10 +143,14 @@ func TestStepsToCheckOutliveTheReplacementOfAChild(t *testing.T) {
 			return nil
 		}
 		id, queued := reprise.ChildID("trip"), reprise.InQueue(jetty, "north")
-		if _, err := boatTrip.Call(o, hails, id, queued); err == nil {
-			return errors.New("the boat has come")
-		}
-		if err := o.Sleep(time.Minute); err != nil {
+		switch o.Tags()["round"] {
+		case "first":
+			if _, err := boatTrip.Call(o, hails, id, queued); err == nil {
+				return errors.New("the boat has come")
+			}
+			return o.Sleep(time.Minute)
+		case "last":
+			_, err := boatTrip.Call(o, returns, id, queued)
 			return err
 		}
 		other := boatTrip.Start(o, sleeps, queued)
@@ -156,17 +160,16 @@ func TestStepsToCheckOutliveTheReplacementOfAChild(t *testing.T) {
 		if _, err := boatTrip.Call(o, returns, id, queued); !errors.Is(err, reprise.ErrQueueFull) {
 			return fmt.Errorf("the jetty is not full: %w", err)
 		}
-		if _, err := other.Await(o); err != nil {
-			return err
-		}
-		_, err := boatTrip.Call(o, returns, id, queued)
+		_, err := other.Await(o)
 		return err
 	})
 	bothWays(t, func(t *testing.T, start starter) {
 		c := start(t, r).Client()
-		run, err := client.Run(t.Context(), c, boatTrip, parent)
-		if err == nil {
-			_, err = run.Result(t.Context())
+		var err error
+		for _, round := range []string{"first", "full", "last"} { // each run of the parent may replace the child
+			_, failed := client.Execute(t.Context(), c, boatTrip, parent,
+				client.WithID("parent"), client.ReplaceExisting(history.Completed), client.WithTags(map[string]string{"round": round}))
+			err = errors.Join(err, failed)
 		}
 		in, statusErr := c.Status(t.Context(), "trip")
 		const want = `the outcome of activity "boat.hail" of an earlier execution is unknown`

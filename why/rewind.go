@@ -206,7 +206,7 @@ func aboutPlan(p history.Preview) (all []string) {
 func (a advisor) withoutRewind(p *history.Plan) Advice {
 	switch {
 	case slices.Contains(p.Objections, history.ObjectionDisplaced):
-		return Advice{"If you still need it, start it again as the newest run. That may cancel another run of its key", a.about("restart")}
+		return Advice{"If you still need it, start it again as the newest run. That may cancel another run of its key", a.command("restart", []string{string(a.id)}, "--allow-repeats")}
 	case slices.Contains(p.Objections, history.ObjectionOverlap):
 		return Advice{"Ask again when the other run has ended. If one always runs, pause the schedule first", a.about("why")}
 	}

@@ -17,7 +17,7 @@ func TestOnlyAcceptedRewindsAreAdvised(t *testing.T) {
 		"rewind a --allow-repeats --dry-run": {"": "at-most-once", "--allow-repeats": ""},
 		"rewind a --undone keep":             {"": "undone", "--undone redo": "keep-only", "--undone keep": ""},
 		"history a":                          {"": "undone", "--undone redo": "lock", "--undone keep": "lock"},
-		"restart a":                          {"": "displaced"},
+		"restart a --allow-repeats":          {"": "displaced"},
 		"rewind a --dry-run":                 {},
 
 		"rewind a --undone redo; rewind a --undone keep": {"": "undone", "--undone redo": "", "--undone keep": ""},

@@ -103,7 +103,10 @@ type CreateInstanceRequest struct {
 	RandomId bool `protobuf:"varint,50021,opt,name=random_id,json=randomId,proto3" json:"random_id,omitempty"`
 	// Reprise only: stands for the input when starts with one ID are compared. A client sets it if equal values may have
 	// other bytes, as under encryption.
-	InputDigest   []byte `protobuf:"bytes,50022,opt,name=input_digest,json=inputDigest,proto3" json:"input_digest,omitempty"`
+	InputDigest []byte `protobuf:"bytes,50022,opt,name=input_digest,json=inputDigest,proto3" json:"input_digest,omitempty"`
+	// Reprise only: for seven days, a start with the same instance ID, name and message ID gets the answer of this one,
+	// if that has succeeded.
+	MessageId     string `protobuf:"bytes,50023,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +237,13 @@ func (x *CreateInstanceRequest) GetInputDigest() []byte {
 		return x.InputDigest
 	}
 	return nil
+}
+
+func (x *CreateInstanceRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
 }
 
 // OrchestrationIdReusePolicy lists the statuses in which an existing instance may be
@@ -2375,7 +2385,7 @@ var File_reprise_durabletask_v1_management_proto protoreflect.FileDescriptor
 
 const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\n" +
-	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\x9b\a\n" +
+	"'reprise/durabletask/v1/management.proto\x12\x16reprise.durabletask.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a$reprise/durabletask/v1/history.proto\"\xbc\a\n" +
 	"\x15CreateInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
@@ -2392,7 +2402,9 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\atimeout\x18ц\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12:\n" +
 	"\x05queue\x18\xe4\x86\x03 \x01(\v2\".reprise.durabletask.v1.QueueEntryR\x05queue\x12\x1d\n" +
 	"\trandom_id\x18\xe5\x86\x03 \x01(\bR\brandomId\x12#\n" +
-	"\finput_digest\x18\xe6\x86\x03 \x01(\fR\vinputDigest\x1a7\n" +
+	"\finput_digest\x18\xe6\x86\x03 \x01(\fR\vinputDigest\x12\x1f\n" +
+	"\n" +
+	"message_id\x18\xe7\x86\x03 \x01(\tR\tmessageId\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x02\n" +

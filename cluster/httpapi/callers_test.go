@@ -33,7 +33,7 @@ func testProxies(a api) {
 	if got := a.want("GET "+own, 202, "…").header.Get("Location"); got != own {
 		a.t.Errorf("the link is %s, want %s", got, own)
 	}
-	a.want("POST /instances/p/restart?taskHub=proxies", 202, `…"statusQueryGetUri":"`+a.base()+`/instances/…`)
+	a.want("POST /instances/p/restart?allowRepeats=true&taskHub=proxies", 202, `…"statusQueryGetUri":"`+a.base()+`/instances/…`)
 	// The header does not decide who gets in.
 	a.want("GET /instances", 403, "…", "Host: evil.example", "X-Forwarded-Host: localhost")
 }

@@ -43,7 +43,7 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	start.Identity, start.Reuse = event.Identity, replace
+	start.Identity, start.Reuse, start.SameOrchestrator = event.Identity, replace, true
 	sent, err := h.node.Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
 	if errors.Is(err, leader.ErrExists) {
 		err = leader.ErrEnded
@@ -57,7 +57,7 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	return h.started(c, leader.Run(sent.Run.Execution), timeout, v)
 }
 
-// replaced reads which instances a start replaces: those with some statuses, or for true all that have ended.
+// replaced reads which instances a start replaces: those with some statuses.
 func (q *query) replaced(name string) leader.ReusePolicy {
 	policy := leader.ReusePolicy{}
 	if all, err := parse.Bool(cmp.Or(q.text(name), "false")); err != nil {
@@ -65,7 +65,7 @@ func (q *query) replaced(name string) leader.ReusePolicy {
 			policy[status] = leader.Replace
 		}
 	} else if all {
-		return leader.DefaultReuse()
+		q.refuse(name, "the statuses in which all steps may run again, such as Failed")
 	}
 	return policy
 }

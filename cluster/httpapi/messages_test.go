@@ -18,10 +18,12 @@ func TestStartOnce(t *testing.T) {
 	a := start(t, config(t, "n1"), r)
 	const refund = "POST /startOnce/refund/r?timeout=60"
 	a.want(refund+" 1", 200, "1")
-	a.want(refund+" 2", 200, "1")
+	a.want(refund+" 1.0", 200, "1")
+	a.want(refund+" 2", 409, `…"other-input"}`)
+	a.want(refund+"&replaceExisting=true 3", 400, `…statuses…"invalid"}`)
 	a.want(refund+"&replaceExisting=Completed 3", 200, "3")
 	a.want("POST /startOnce/gate/r", 409, `…refund…"other-orchestrator"}`)
-	a.want("POST /startOnce/gate/r/raiseEvent/open?replaceExisting=true 1", 409, `…"other-orchestrator"}`)
+	a.want("POST /startOnce/gate/r/raiseEvent/open?replaceExisting=Completed 1", 409, `…"other-orchestrator"}`)
 	a.want("POST /startOnce/gate/g/raiseEvent/open 1", 202, "…")
 	a.want("POST /startOnce/refund/ 1", 404, `…"no-route"}`)
 	a.want(refund+"&replaceExisting=maybe 1", 400, `…"invalid"}`)
@@ -33,11 +35,11 @@ func TestStartAndRaiseWithKeys(t *testing.T) {
 	const send = "POST /orchestrators/GATE/g/raiseEvent/open?timeout=60"
 	a.want(send+`&input=%22in%22 "one"`, 200, `"one"`, "Idempotency-Key: 1")
 	a.want("GET /instances/g", 200, `…"input":"in"…`)
-	a.want(send+`&replaceExisting=true "again"`, 200, `"one"`, `Idempotency-Key: "1"`)
+	a.want(send+`&replaceExisting=Completed "again"`, 200, `"one"`, `Idempotency-Key: "1"`)
 	a.want(`POST /instances/g/raiseEvent/open "again"`, 202, "", "Idempotency-Key: 1")
 	a.want(send+` "two"`, 410, `…"ended"}`)
 	a.want(send+`&input=in "two"`, 400, `…"invalid"}`)
-	a.want(send+`&replaceExisting=true "two"`, 200, `"two"`)
+	a.want(send+`&replaceExisting=Completed "two"`, 200, `"two"`)
 	a.want(send+` "again"`, 202, "…", "Idempotency-Key: 1") // its output is gone
 	a.want(send+`&replaceExisting=Running "three"`, 400, `…"invalid"}`)
 	a.want(send+`&replaceExisting=done "three"`, 400, `…"invalid"}`)

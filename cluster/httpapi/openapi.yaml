@@ -43,12 +43,13 @@ x-shared:
   - &keepResult {name: keep-result, in: query, schema: *texts, description: Steps that keep their result even with another input.}
   - &ignore {name: ignore, in: query, schema: *texts, description: Steps without which the run may go on. They act again if their input changes.}
   - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
+  - &allowRepeats {name: allowRepeats, in: query, required: true, schema: {type: boolean}, description: Must be true. All steps run again.}
   - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
   - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
   - &fetchState {name: fetchState, in: query, schema: {type: boolean, default: false}, description: Show states.}
   - &op {name: op, in: query, schema: {type: string}, description: The name of the operation. Without it the name is empty.}
   - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
-  - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas; true stands for all. Its failure and its untaken events are deleted."}
+  - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas. Its failure and its untaken events are deleted."}
   - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
@@ -138,7 +139,7 @@ paths:
     post:
       operationId: startOnce
       summary: Start an orchestration, or use its run with this ID
-      description: The run is used unless replaceExisting names its status. A run of another orchestrator gives 409.
+      description: The run is used unless replaceExisting names its status. A run of another orchestrator, with another input, or that retention has deleted gives 409.
       x-role: operate
       parameters: [*functionName, *instanceId, *taskHub, *connection, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
@@ -282,7 +283,7 @@ paths:
       operationId: restart
       summary: Start an instance again with its input
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *restartWithNewInstanceId, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      parameters: [*instanceId, *taskHub, *connection, *allowRepeats, *restartWithNewInstanceId, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       responses: *started
   /activities/heartbeat:
     post:

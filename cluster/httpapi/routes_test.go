@@ -43,8 +43,9 @@ func testSteer(a api) {
 	a.want("POST /instances/s/resume?reason=back", 202, "")
 	a.poll("GET /instances/s", 202, `…"Running"…`)
 	a.want("POST /instances/s/rewind", 400, "…has not failed…")
-	a.want("POST /instances/s/restart?restartWithNewInstanceId=false", 409, `…"not-ended"}`)
-	copied := a.want("POST /instances/s/restart", 202, "…").header.Get("Location")
+	a.want("POST /instances/s/restart", 400, "…allowRepeats=true…")
+	a.want("POST /instances/s/restart?allowRepeats=true&restartWithNewInstanceId=false", 409, `…"not-ended"}`)
+	copied := a.want("POST /instances/s/restart?allowRepeats=true", 202, "…").header.Get("Location")
 	a.want("DELETE /instances/s", 409, `…"not-ended"}`)
 	a.want("POST /instances/s/terminate?reason=42", 202, "")
 	a.want("GET /instances/s?showHistory=true", 200, `…"Terminated"…"output":"42"…"Reason":"lunch"…"Reason":"back"…`)
@@ -55,7 +56,7 @@ func testSteer(a api) {
 	}
 	a.want("DELETE /instances/s", 200, `{"instancesDeleted":1}`)
 	a.want("DELETE /instances/s", 404, `…"not-found"}`)
-	a.want("POST /instances/s/restart", 400, "…no such instance…")
+	a.want("POST /instances/s/restart?allowRepeats=true", 400, "…no such instance…")
 }
 
 func testFailure(a api) {
@@ -76,10 +77,10 @@ func testFailure(a api) {
 	a.poll("GET /instances/f", 200, failed)
 	a.want("POST /instances/f/rewind?reason=fixed&undone=redo", 202, "")
 	a.poll("GET /instances/f?returnInternalServerErrorOnFailure=true", 200, `…"output":"BAD"…`)
-	a.want("POST /instances/f/restart?restartWithNewInstanceId=false&timeout=60", 200, `"BAD"`)
+	a.want("POST /instances/f/restart?allowRepeats=true&restartWithNewInstanceId=false&timeout=60", 200, `"BAD"`)
 	a.want(`POST /orchestrators/shout/f "again"`, 409, `…"exists"}`)
 	a.want(`POST /orchestrators/shout/f?replaceExisting=Failed "again"`, 409, `…"exists"}`)
-	a.want(`POST /orchestrators/shout/f?replaceExisting=true&timeout=60 "again"`, 200, `"AGAIN"`)
+	a.want(`POST /orchestrators/shout/f?replaceExisting=Completed&timeout=60 "again"`, 200, `"AGAIN"`)
 }
 
 func testHistory(a api) {

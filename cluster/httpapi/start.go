@@ -61,6 +61,9 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if c.query.flag("restartWithNewInstanceId", true) {
 		as = history.InstanceID(newID())
 	}
+	if !c.query.flag("allowRepeats", false) {
+		c.query.err = cmp.Or(c.query.err, invalid("a restart runs all steps again, also those that have had their effect; rewind a failed run instead, or add allowRepeats=true"))
+	}
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}

@@ -28,6 +28,7 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	}
 	r, err := s.backend.CallEntity(ctx, leader.CallRequest{
 		Entity: ref, Operation: m.GetOperation(), Input: m.GetInput(), Trace: traceOf(ctx, m.GetParentTraceContext()), Identity: who,
+		MessageID: m.GetMessageId(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("call %q of %q: %w", m.GetOperation(), ref.ID, err)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -68,6 +69,10 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		return req, fmt.Errorf("%w: start %q: the ID is empty, so the start cannot use an existing instance", leader.ErrInvalid, m.GetName())
 	}
 	who, err := identity(ctx)
+	if err == nil && m.GetMessageId() != "" {
+		who.Sent = cmp.Or(who.Sent, time.Now())
+		who, err = who.OfMessage(history.KindExecutionStarted, m.GetName(), m.GetMessageId())
+	}
 	if err != nil {
 		return req, err
 	}
@@ -83,6 +88,8 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		Trace:    traceOf(ctx, m.GetParentTraceContext()),
 		Identity: who,
 		RandomID: m.GetRandomId() || m.GetInstanceId() == "",
+
+		InputDigest: m.GetInputDigest(),
 	}
 	req.SameOrchestrator = m.GetOrchestrationIdReusePolicy().GetAction() == durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_SAME_ORCHESTRATOR
 	if d := m.GetTimeout(); d != nil {

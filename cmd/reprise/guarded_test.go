@@ -203,7 +203,7 @@ func TestKeptFailureSparesAStepThatRunsAtMostOnce(t *testing.T) {
 func TestAdviceForARestartedChild(t *testing.T) {
 	s := newOutage(t)
 	s.fail("passes1")
-	s.says(cli.ExitOK, "restart passed")
+	s.says(cli.ExitOK, "restart passed --allow-repeats")
 	s.says(cli.ExitOK, "wait passed")
 	s.says(cli.ExitOK, "why passes1", "passed is no longer its sub-orchestration", "another run has its ID", "reprise status passed", "!reprise why passed")
 }

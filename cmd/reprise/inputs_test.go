@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -39,12 +40,15 @@ func saveAs(t *testing.T, name, text string) string {
 	return name
 }
 
-// startedBy returns what a backend has been asked to start, as sorted words ID=INPUT.
+var hashedID = regexp.MustCompile(`^p[0-9a-f]{24}$`)
+
+// startedBy returns what a backend has been asked to start, as sorted words ID=INPUT. An ID with the prefix p
+// stands without its hash.
 func startedBy(b *backend) string {
 	var all []string
 	for range len(b.started) {
 		r := <-b.started
-		all = append(all, fmt.Sprintf("%s=%s", r.Instance.ID, bytes.TrimSpace(r.Input)))
+		all = append(all, fmt.Sprintf("%s=%s", hashedID.ReplaceAllString(string(r.Instance.ID), "p"), bytes.TrimSpace(r.Input)))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -86,7 +90,7 @@ func TestTextThatIsNotUTF8(t *testing.T) {
 		name := saveAs(t, filepath.Join(t.TempDir(), "Z\xfcrich"), "1")
 		try(t, "", "start", "o", "--id", "i", "--input", "@"+name)
 		try(t, "", "start", "o", "--id-prefix", "p", "--inputs", name)
-		if got := startedBy(b); got != "i=1 p1=1" {
+		if got := startedBy(b); got != "i=1 p=1" {
 			t.Errorf("started %q", got)
 		}
 	}
@@ -109,7 +113,7 @@ func piped(t *testing.T, text string) string {
 
 func TestInputsAsPeopleSaveThem(t *testing.T) {
 	b := serve(t)
-	const lines, array, two = "[\"Zürich\"]\n[\"Oslo\"]\n", "[\n  [\"Zürich\"],\n  [\n    \"Oslo\"\n  ]\n]\n", `p1=["Zürich"] p2=["Oslo"]`
+	const lines, array, two = "[\"Zürich\"]\n[\"Oslo\"]\n", "[\n  [\"Zürich\"],\n  [\n    \"Oslo\"\n  ]\n]\n", `p=["Oslo"] p=["Zürich"]`
 	for _, c := range []struct{ text, started, stderr string }{
 		{text: lines, started: two},
 		{text: "\ufeff" + lines, started: two},
@@ -117,8 +121,8 @@ func TestInputsAsPeopleSaveThem(t *testing.T) {
 		{text: "\ufeff[\"Zürich\"]\r\n\ufeff[\"Oslo\"]", started: two},
 		{text: array, started: two},
 		{text: asPowerShell(array), started: two},
-		{text: "\n1\r\n \r\n2\n\n", started: "p2=1 p4=2"},
-		{text: "[1,2]\n", started: "p1=[1,2]", stderr: "its array is the input of one instance"},
+		{text: "\n1\r\n \r\n2\n\n", started: "p=1 p=2"},
+		{text: "[1,2]\n", started: "p=[1,2]", stderr: "its array is the input of one instance"},
 
 		{text: "", stderr: "has no inputs"},
 		{text: "\ufeff\r\n", stderr: "has no inputs"},
@@ -171,7 +175,7 @@ func TestInputsAreCheckedFirst(t *testing.T) {
 	}
 	prefix := strings.Repeat("p", history.MaxInstanceIDBytes-1)
 	if got := try(t, "1"+strings.Repeat("\n", 9)+"2\n", "start", "o", "--inputs", "-", "--id-prefix", prefix); got.code != 2 {
-		t.Errorf("the ID of line 10 is too long: %+v", got)
+		t.Errorf("the IDs are too long: %+v", got)
 	}
 	if got := startedBy(b); got != "" {
 		t.Errorf("started %s", got)

@@ -289,7 +289,8 @@ func TestExitCodesAndOutput(t *testing.T) {
 		{args: "start o --id taken", code: 5, stderr: `"taken": orchestration instance already exists; it is Completed` +
 			"\n  Nothing was started. Choose another --id, or add --once to get the existing run, or --replace Completed to delete it"},
 		{args: "start o --id taken --replace Failed", code: 5, stderr: "already exists"},
-		{args: "start o --id taken --replace=", code: 2, stderr: `there is no status ""; want ended, or some of Pending, Running`},
+		{args: "start o --id taken --replace ended", code: 2, stderr: `there is no status "ended"`},
+		{args: "start o --id taken --replace=", code: 2, stderr: `there is no status ""; want some of Pending, Running`},
 		{args: "start o --id taken --replace failed,ContinuedAsNew", code: 2, stderr: `there is no status "ContinuedAsNew"`},
 		{args: "raise late go", code: 5, stderr: "the instance has ended\n  The event was not stored"},
 		{args: "wait endless --timeout 50ms", code: 6, stderr: "(--timeout); the run waits for activity a, attempt 2"},
@@ -320,9 +321,9 @@ func TestStartOfAnExistingID(t *testing.T) {
 	for flags, want := range map[string]leader.ReusePolicy{
 		"":                         {},
 		"--replace=running,Failed": {history.Running: replace, history.Failed: replace},
-		"--replace ended":          {history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
-		"--once":                   {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: use, history.Failed: use, history.Canceled: use, history.Terminated: use},
-		"--replace ended --once":   {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
+		"--replace Completed,Failed,Canceled,Terminated": {history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
+		"--once": {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: use, history.Failed: use, history.Canceled: use, history.Terminated: use},
+		"--replace Completed,Failed,Canceled,Terminated --once": {history.Pending: use, history.Running: use, history.Suspended: use, history.Completed: replace, history.Failed: replace, history.Canceled: replace, history.Terminated: replace},
 	} {
 		got := try(t, "", append([]string{"start", "o", "--id", "i"}, strings.Fields(flags)...)...)
 		if got.code != 0 || got.stdout != "i\n" {

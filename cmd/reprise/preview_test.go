@@ -61,7 +61,7 @@ func TestDryRunWithAnID(t *testing.T) {
 		{"raise t guests --data 2", cli.ExitOK, ""},
 		{"wait t", cli.ExitEnded, "no such table"},
 		{"purge t --recursive --dry-run", cli.ExitOK, "deleted for good"},
-		{"restart t --id u", cli.ExitOK, ""},
+		{"restart t --id u --allow-repeats", cli.ExitOK, ""},
 		{"restart t --id u --dry-run", cli.ExitRefused, `"u" exists`},
 		{"restart t --dry-run", cli.ExitOK, "replaces this one"},
 		{"rewind t --dry-run", cli.ExitOK, "look-up"},

@@ -55,9 +55,9 @@ func TestStartManyWaitsForLimits(t *testing.T) {
 	ids := map[string]string{}
 	for range len(hub.started) {
 		r := <-hub.started
-		ids[string(r.Instance.ID)] += string(r.Input)
+		ids[string(r.Input)] += string(r.Instance.ID[:2])
 	}
-	if len(ids) != 3 || ids["p-1"] != "1" || ids["p-2"] != "2" || ids["p-4"] != "3" {
+	if len(ids) != 3 || ids["1"] != "p-" || ids["2"] != "p-" || ids["3"] != "p-" {
 		t.Errorf("started %v", ids)
 	}
 }

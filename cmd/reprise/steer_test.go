@@ -47,9 +47,11 @@ func TestSteeringCommands(t *testing.T) {
 		{args: "suspend none", code: 3},
 		{args: "resume none", code: 3},
 		{args: "suspend", code: 2, stderr: "ID | "},
-		{args: "restart i", stdout: "i\n"},
-		{args: "restart i --id j", stdout: "j\n"},
-		{args: "restart live", code: 5, stderr: "has not ended"},
+		{args: "restart i", code: 5, stderr: "--allow-repeats"},
+		{args: "restart --status failed", code: 5, stderr: "--allow-repeats"},
+		{args: "restart i --allow-repeats", stdout: "i\n"},
+		{args: "restart i --id j --allow-repeats", stdout: "j\n"},
+		{args: "restart live --allow-repeats", code: 5, stderr: "has not ended"},
 		{args: "restart i --id j --new-id", code: 2},
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
@@ -126,7 +127,7 @@ func TestStreamPaneAfterAnUnseenEnd(t *testing.T) {
 // seesNextChat replaces the chat that has ended, and waits until the pane follows.
 func seesNextChat(s *shop, b *tab) {
 	s.t.Helper()
-	_, err := client.Run(s.t.Context(), s.client, chat, 1, client.WithID("chat-7"), client.ReplaceExisting())
+	_, err := client.Run(s.t.Context(), s.client, chat, 1, client.WithID("chat-7"), client.ReplaceExisting(history.Completed))
 	must(s.t, err)
 	s.approve("chat-7")
 	eventually(s.t, "the pane has only the stream of the new instance", func() (bool, any) {

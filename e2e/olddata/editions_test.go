@@ -61,7 +61,7 @@ func (c *oldCluster) checkEditions(batch string) {
 // finishEditions gives the stories what they need before their approval, except for time.
 func (c *oldCluster) finishEditions(batch string) {
 	ctx := c.ctx()
-	_, err := client.Run(ctx, c.Client, Story, "ignored", client.StartOnce(id(batch, "late")))
+	_, err := client.Run(ctx, c.Client, Story, "late", client.StartOnce(id(batch, "late")))
 	check(c.t, err)
 	if _, err := client.Run(ctx, c.Client, Order, Input{}, client.StartOnce(id(batch, "late"))); !errors.Is(err, client.ErrOtherOrchestrator) {
 		c.t.Errorf("start an order with the ID of a story: %v; want %v", err, client.ErrOtherOrchestrator)

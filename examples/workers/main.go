@@ -89,13 +89,15 @@ func main() {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		// Start the order and wait for its end. StartOnce: if the ID exists, Reprise ignores
-		// the new order and returns the result of the first one.
+		// Start the order and wait for its end. StartOnce: if this order has come before,
+		// Reprise returns its first result.
 		receipt, err := client.Execute(r.Context(), c, Place, order,
 			client.StartOnce(reprise.InstanceID(r.PathValue("id"))))
 		switch {
 		case errors.Is(err, ErrDeclined):
 			http.Error(w, err.Error(), http.StatusForbidden)
+		case errors.Is(err, client.ErrExists):
+			http.Error(w, err.Error(), http.StatusConflict)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		default:

@@ -44,7 +44,7 @@ var Table = []Action{
 		Effect: "Their failed activities and children run again, which may have acted before. Other results stay."},
 	{Name: "restart", Statuses: ended, NewIDs: true, Payloads: true, Danger: true,
 		Unfit:  ". Restart it under a new ID, or terminate it first.",
-		Effect: "Each one runs again from its beginning, with all effects."},
+		Effect: "Each one runs again from its beginning, with all effects. Children count only if you select them by their parent."},
 	{Name: "purge", Statuses: ended, Recursive: true, Repeatable: true, Danger: true, Admin: true,
 		Unfit:  ". Only an orchestration that has ended can be purged.",
 		Effect: "They are deleted with their histories, and their IDs can be used again."},

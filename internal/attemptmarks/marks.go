@@ -9,9 +9,10 @@ import (
 
 type marks struct {
 	context.Context
-	mu    sync.Mutex // guards the fields below
-	set   map[any]bool
-	order []placed
+	mu     sync.Mutex // guards the fields below
+	set    map[any]bool
+	order  []placed
+	counts counts
 }
 
 type placed struct {

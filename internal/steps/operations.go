@@ -99,8 +99,8 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	return a, nil
 }
 
-// changedNote carries [history.OperationResult].Changed. Nodes of release 0.6 ignore it.
-var changedNote = history.Note{Changed: true}.Extra()
+// These notes carry [history.OperationResult].Changed and ReadOnly. Nodes of release 0.6 ignore them.
+var changedNote, readOnlyNote = history.Note{Changed: true}.Extra(), history.Note{ReadOnly: true}.Extra()
 
 func answerOf(b history.Batch) OperationsAnswer {
 	results := make([]history.Event, len(b.Results))
@@ -110,6 +110,8 @@ func answerOf(b history.Batch) OperationsAnswer {
 			results[i].Body = &history.EntityOperationFailed{Failure: r.Failure}
 		} else if r.Changed {
 			results[i].Extra = changedNote
+		} else if r.ReadOnly {
+			results[i].Extra = readOnlyNote
 		}
 	}
 	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided), KeepsWriter: b.KeepsWriter, KeepsEvents: b.KeepsEvents}
@@ -128,7 +130,7 @@ func (a OperationsAnswer) batch() (history.Batch, error) {
 	for _, e := range results {
 		switch r := e.Body.(type) {
 		case *history.EntityOperationCompleted:
-			b.Results = append(b.Results, history.OperationResult{Result: r.Result, Changed: bytes.Equal(e.Extra, changedNote)})
+			b.Results = append(b.Results, history.OperationResult{Result: r.Result, Changed: bytes.Equal(e.Extra, changedNote), ReadOnly: bytes.Equal(e.Extra, readOnlyNote)})
 		case *history.EntityOperationFailed:
 			b.Results = append(b.Results, history.OperationResult{Failure: r.Failure})
 		default:

@@ -22,7 +22,6 @@ type delivery struct {
 	failedSignals *failedSignals
 
 	nextMismatchLog time.Duration // by the loop's uptime
-	nextKeptLog     time.Duration // likewise
 }
 
 // deliver gives a message to its instance. sent is the message as its sender wrote it, m the
@@ -47,7 +46,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		} else if note.With != nil {
 			return dl.deliverWithStart(in, sent, body, note.With, m)
 		}
-		return dl.deliverPlainStart(in, body, m)
+		return dl.deliverPlainStart(in, sent.From, body, m)
 	case *history.ExecutionRewound:
 		return dl.deliverRewind(in, body, m)
 	case *history.ExecutionTerminated, *history.ExecutionCancelRequested:
@@ -86,40 +85,30 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	return fmt.Errorf("deliver a message to %s: %s is not a message", in.addr, history.Describe(sent.Event))
 }
 
-// deliverStart starts an orchestration, or tells its parent that the ID is in use. See
-// [partition.MayReplace].
-func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionStarted, m *message) error {
+// findUse returns what the start in a message finds under its ID.
+func (dl *delivery) findUse(in *loadedInstance, started *history.ExecutionStarted, m *message) (idUse, error) {
+	note, err := m.Event.Note()
+	if err != nil {
+		return idUse{}, err
+	}
+	use, err := dl.instances.findUse(in, note.Generated || partition.HasGeneratedID(in.ref.ID, started), started.Parent)
+	use.note = &note
+	return use, err
+}
+
+// deliverStart starts an orchestration whose ID is free, or belongs to a run that it may replace.
+func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionStarted, m *message, use idUse) error {
 	if in.record != nil && in.record.IsExecution(started.ExecutionID) {
 		dl.discard(m) // the same start, sent again
 		return nil
 	}
-	note, err := m.Event.Note()
+	note := use.note
+	seed, err := dl.instances.createSeeded(in, started, use)
 	if err != nil {
 		return err
 	}
-	if in.record != nil && !partition.MayReplace(in.record, started) {
-		if in.fresh {
-			// The refusal depends on a start that is not written yet.
-			if err := dl.instances.store(in); err != nil {
-				return err
-			}
-		}
-		if refusal := partition.RefuseStart(in.addr, in.record, started); refusal != nil {
-			if failed, ok := refusal.Event.Body.(*history.SubOrchestrationInstanceFailed); ok {
-				failed.Failure.MayHaveActed = note.Unclear != ""
-			}
-			if err := dl.lanes.send([]partition.OutboxMessage{*refusal}); err != nil {
-				return err
-			}
-		} else {
-			dl.noteMismatch(in, started.Name)
-		}
-		dl.discardRecorded(m)
-		return nil
-	}
-	seed, err := dl.instances.createSeeded(in, started, note.Generated || partition.HasGeneratedID(in.ref.ID, started))
-	if err != nil {
-		return err
+	if in.record.ParentRun = note.Run; note.Run == 0 && use.run != nil {
+		in.record.ParentRun = use.run.ParentRun
 	}
 	in.record.FollowsUnclear = note.Unclear != ""
 	in.record.Home = note.Home
@@ -137,25 +126,26 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 }
 
 // deliverPlainStart delivers a start that has no event with it. It replaces no ended run, although the Durable Task
-// protocol asks for that: all steps would run again. A parent may still replace its own child.
-func (dl *delivery) deliverPlainStart(in *loadedInstance, started *history.ExecutionStarted, m *message) error {
-	if in.record != nil && started.ReplacesEnded {
+// protocol asks for that: all steps would run again. A parent may still replace its own child; see [partition.MayReplace].
+// from is the sender, or empty if a rewind has sent the start again.
+func (dl *delivery) deliverPlainStart(in *loadedInstance, from history.InstanceID, started *history.ExecutionStarted, m *message) error {
+	use, err := dl.findUse(in, started, m)
+	if err != nil {
+		return err
+	}
+	if use.run != nil && started.ReplacesEnded {
 		started = new(*started)
 		started.ReplacesEnded = false
-		dl.warnIfKept(in, started)
 	}
 	m.Event.Body = started
-	return dl.deliverStart(in, started, m)
-}
-
-// warnIfKept logs a start that an ended run has refused, if it has no parent that would get an error.
-func (dl *delivery) warnIfKept(in *loadedInstance, started *history.ExecutionStarted) {
-	if started.Parent != nil || !in.record.Status.Ended() || in.record.IsExecution(started.ExecutionID) || dl.uptime < dl.nextKeptLog {
-		return
+	if use.run == nil || use.run.IsExecution(started.ExecutionID) || partition.MayReplace(use.run, started, use.note.Run) {
+		return dl.deliverStart(in, started, m, use)
 	}
-	dl.nextKeptLog = dl.uptime + mismatchLogPause
-	dl.logger.Warn("started nothing, because an ended run has that ID; use a new ID, or purge the run",
-		"taskhub", string(in.ref.Hub), "instance", string(in.ref.ID), "name", started.Name)
+	if err := dl.refuseStart(in, use.run, started, from, use.note.Unclear != ""); err != nil {
+		return err
+	}
+	dl.discardRecorded(m)
+	return nil
 }
 
 // deliverOrDrop delivers an event, or drops it if no run is open. Its sender gets no error, so it is kept for people if

@@ -40,7 +40,8 @@ func (q emptying) handle(l *loop) error {
 		q.done <- outcome{err: ErrPaused}
 		return nil
 	}
-	d := hubDeletion{base: l.instances.base, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, limiters: &l.limiters}
+	d := hubDeletion{base: l.instances.base, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, limiters: &l.limiters,
+		freedUntil: l.hubDeletion.freedUntil}
 	done, err := d.deleteSome(q.instance.Hub)
 	if err != nil {
 		return err

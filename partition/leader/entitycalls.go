@@ -15,6 +15,8 @@ type CallRequest struct {
 	Input     history.Payload
 	history.Trace
 	Identity RequestIdentity
+	// MessageID makes all calls with it, and with the same operation, one call, unless that has had no effect.
+	MessageID string `msgpack:",omitempty"`
 }
 
 // Call sends an operation to an entity and waits for its outcome. The operation stands in the same queue as signals.
@@ -26,6 +28,12 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 	}
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
 		return history.OperationResult{}, fmt.Errorf("%w: a call needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
+	}
+	if req.MessageID != "" {
+		var err error
+		if req.Identity, err = req.Identity.OfMessage(history.KindEntityOperationCalled, req.Operation, req.MessageID); err != nil {
+			return history.OperationResult{}, err
+		}
 	}
 	req.Trace = req.Trace.Clean()
 	rd := &l.loop.readers
@@ -49,15 +57,20 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 // known answers a call that came before. It returns false for a new one.
 func (r *CallRequest) known(l *loop, q *request, in *loadedInstance) (bool, error) {
 	u, err := partition.ReadUpdate(&l.state, in.addr, q.identity.ID, q.identity.Sent)
-	switch {
-	case err != nil || u == nil:
+	if err != nil || u == nil {
 		return false, err
-	case u.Done:
+	}
+	r.answerAgain(l, q, u)
+	return true, nil
+}
+
+// answerAgain answers a call with what is remembered of it.
+func (r *CallRequest) answerAgain(l *loop, q *request, u *partition.Update) {
+	if u.Done {
 		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure})
-	default:
+	} else {
 		l.answerUpdate(q, nil)
 	}
-	return true, nil
 }
 
 func (r *CallRequest) do(l *loop, q *request, in *loadedInstance) error {
@@ -70,6 +83,7 @@ func (r *CallRequest) do(l *loop, q *request, in *loadedInstance) error {
 func (es *entities) tellOutcomes(in *loadedInstance, j *job) error {
 	for i, result := range j.batch.Results {
 		if reply := partition.ReplyToClient(j.messages[i].Event.Body, result); reply != nil {
+			partition.FreeCallID(&es.state, in.addr, reply, result, es.now.Add(maxAheadOfClock))
 			es.tellReply(in, reply, false)
 		}
 	}

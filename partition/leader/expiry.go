@@ -112,5 +112,5 @@ func (x *expiry) expire(e partition.Ended) (bool, error) {
 		return false, err
 	}
 	x.stats.Expired++
-	return true, x.purger.instances.purge(in)
+	return true, x.purger.instances.purge(in, partition.Expired)
 }

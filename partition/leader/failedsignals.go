@@ -192,18 +192,26 @@ func (d *hubDeletion) deleteFailedSignals(hub history.TaskHub) (int, error) {
 	return 1, err
 }
 
-// purgeWithoutRecord answers the purge of an instance that has no record. It may still have failed signals or dropped events.
+// purgeWithoutRecord answers the purge of an instance that has no record. It may still have failed signals, dropped events,
+// replies, or the mark of a used ID.
 func (r *PurgeRequest) purgeWithoutRecord(l *loop, q *request, in *loadedInstance) error {
+	found, err := partition.FreeID(&l.state, l.cfg.secret(), in.addr, r.Parent)
+	if err != nil {
+		return err
+	}
 	if r.IsChild(nil) {
-		found, err := l.failedSignals.purge(in)
-		if err != nil {
+		kept, err := l.failedSignals.purge(in)
+		if err == nil && in.entity != nil {
+			err = partition.PurgeReplies(&l.state, in.addr)
+		}
+		if found = found || kept; err != nil {
 			return err
 		}
-		if found {
-			l.answers.concludePurge(q, 1, nil)
-			return nil
-		}
 	}
-	l.answers.concludePurge(q, 0, ErrNotFound)
+	if found {
+		l.answers.concludePurge(q, 1+r.Below, nil)
+	} else {
+		l.answers.concludePurge(q, 0, ErrNotFound)
+	}
 	return nil
 }

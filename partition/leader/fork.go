@@ -42,7 +42,13 @@ func (l *Leader) Fork(ctx context.Context, req ForkRequest) (StartAnswer, error)
 }
 
 func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
+	use, err := l.instances.findUse(in, false, nil)
 	switch {
+	case err != nil:
+		return err
+	case in.record == nil && use.run != nil:
+		l.answers.conclude(q, StartAnswer{}, alreadyRan(use.run))
+		return nil
 	case in.record != nil:
 		l.answers.conclude(q, StartAnswer{Execution: in.record.StartedAs()}, ErrExists)
 		return nil

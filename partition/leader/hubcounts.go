@@ -11,7 +11,7 @@ import (
 type HubCount struct {
 	Open  int64 // have not ended
 	Ended int64
-	// Bytes is the size of all histories and states of entities.
+	// Bytes is the size of all histories, states of entities, and marks of used IDs.
 	Bytes int64
 }
 
@@ -43,7 +43,7 @@ func (l *Leader) HubCounts(ctx context.Context, req HubCountsRequest) (map[histo
 		if err != nil {
 			return err
 		}
-		return partition.ReadStateSizes(s, l.loop.cfg.Partition, req.Hub, func(hub history.TaskHub, bytes int64) {
+		return partition.ReadOtherSizes(s, l.loop.cfg.Partition, req.Hub, func(hub history.TaskHub, bytes int64) {
 			c := counts[hub]
 			c.Bytes += bytes
 			counts[hub] = c

@@ -28,6 +28,8 @@ type hubDeletion struct {
 	// after is the last ended instance that was deleted. Reading on from there avoids the traces of
 	// deleted rows, which slow a read down until the store is compacted.
 	after partition.Ended
+	// freedUntil says for each task hub where [hubDeletion.freeIDs] goes on.
+	freedUntil map[history.TaskHub][]byte
 }
 
 // deletionPause is the pause before the next round. Messages of other partitions may have arrived then.
@@ -110,7 +112,7 @@ func (d *hubDeletion) deleteSome(hub history.TaskHub) (int, error) {
 
 // clearSome terminates some orchestrations, deletes some of everything else, and returns how many.
 func (d *hubDeletion) clearSome(hub history.TaskHub) (done int, err error) {
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues} {
+	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues, d.freeIDs} {
 		n, err := some(hub)
 		if err != nil {
 			return done, err
@@ -167,7 +169,7 @@ func (d *hubDeletion) purgeSome(hub history.TaskHub) (purged int, err error) {
 			purged, d.after, d.pending = purged+1, e, d.pending+1
 			d.purger.add(e.Address, func() (err error) {
 				if d.pending--; !d.holdsAttempts() {
-					_, err = d.retention.purge(e)
+					_, err = d.retention.remove(e, partition.Purged)
 				}
 				d.restIfDone()
 				return err
@@ -175,7 +177,7 @@ func (d *hubDeletion) purgeSome(hub history.TaskHub) (purged int, err error) {
 			continue
 		}
 		var gone bool
-		if gone, err = d.retention.purge(e); gone {
+		if gone, err = d.retention.remove(e, partition.Purged); gone {
 			purged, d.after = purged+1, e
 		}
 	}
@@ -203,7 +205,7 @@ func (d *hubDeletion) deleteEntities(hub history.TaskHub) (int, error) {
 		if err := d.entities.empty(in); err != nil {
 			return false, err
 		}
-		return true, d.instances.purge(in)
+		return true, d.instances.purge(in, partition.Purged)
 	})
 }
 

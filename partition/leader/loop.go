@@ -111,7 +111,8 @@ func newLoop(cfg Config) *loop {
 	l.purger = purger{base: b, instances: &l.instances, reader: &l.readers.state}
 	l.expiry = expiry{sweeper: sweeper{base: b, purger: &l.purger}, sweptAt: make(map[history.TaskHub]time.Duration)}
 	l.retention = retention{sweeper: sweeper{base: b, purger: &l.purger}, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
-	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, purger: &l.purger, limiters: &l.limiters, known: true}
+	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, purger: &l.purger, limiters: &l.limiters, known: true,
+		freedUntil: map[history.TaskHub][]byte{}}
 	b.beforeProposal, b.beforeSizeCheck = l.lanes.finishEntry, l.lanes.closeLargeGaps
 	l.chooseChores()
 	return l

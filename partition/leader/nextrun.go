@@ -11,8 +11,16 @@ import (
 // deliverWithStart gives an event of another orchestration to the open run, or to a new one. m has the start,
 // which replaces only a completed run: others may have accepted events that they have not handled.
 func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxMessage, started *history.ExecutionStarted, event history.Body, m *message) error {
-	spared := in.record != nil && in.record.Status.Ended() && in.record.Status != history.Completed
-	if spared || in.record != nil && !partition.MayReplace(in.record, started) {
+	use, err := dl.findUse(in, started, m)
+	if err != nil {
+		return err
+	}
+	spared := use.run != nil && use.run.Status.Ended() && use.run.Status != history.Completed
+	if spared || use.run != nil && !partition.MayReplace(use.run, started, 0) {
+		if in.record == nil { // retention has deleted the run
+			m.Event.Body, m.Event.Extra = event, nil
+			return dl.deliverOrDrop(in, sent, m)
+		}
 		dl.noteMismatch(in, started.Name)
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
 			note := history.Note{With: started}
@@ -26,7 +34,7 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 		}
 		return dl.deliverOrKeep(in, sent, m)
 	}
-	if err := dl.deliverStart(in, started, m); err != nil {
+	if err := dl.deliverStart(in, started, m, use); err != nil {
 		return err
 	}
 	if err := dl.deliverOrKeep(in, sent, newMessage(dl.now, event)); err != nil {
@@ -95,7 +103,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 	}
 	start, tracks := newMessage(dl.now, started), in.record.TracksMessages()
 	started.ReplacesEnded, start.passed = true, true
-	if err := dl.deliverStart(in, started, start); err != nil {
+	if err := dl.deliverStart(in, started, start, idUse{run: in.record, note: new(history.Note)}); err != nil {
 		return err
 	}
 	for i, old := range passed {

@@ -92,7 +92,10 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) erro
 // refuseRun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
 // it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check.
 func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
-	ran := in.record.Status != history.Pending || in.record.HistoryOf != "" // before the first commit, a local activity gets no key
+	deletion := partition.Unqueued
+	if in.record.Status == history.Pending && in.record.HistoryOf == "" { // before the first commit, a local activity gets no key
+		deletion = partition.NeverRan
+	}
 	if r := in.record; r.Parent != nil && r.Parent.Operation == "" && r.Status == history.Pending && ep.knowsAllOf(in) {
 		why = why.AsNotBegun() // so a rewind of the parent can tell it from a purged child
 	}
@@ -106,7 +109,7 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 	if err := partition.DeleteInstance(&ep.state, in.addr, in.record); err != nil {
 		return err
 	}
-	if err := partition.KeepGeneration(&ep.state, ep.cfg.secret(), in.addr, in.record, ran); err != nil {
+	if err := partition.KeepGeneration(&ep.state, ep.cfg.secret(), in.addr, in.record, deletion); err != nil {
 		return err
 	}
 	ep.instances.purged(in)

@@ -73,7 +73,7 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 			return err
 		}
 	}
-	if err := l.instances.purge(in); err != nil {
+	if err := l.instances.purge(in, partition.Purged); err != nil {
 		return err
 	}
 	l.answers.concludePurge(q, 1+r.Below, nil)
@@ -82,7 +82,7 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 
 // purge deletes an orchestration that has ended, or an entity that is not in use, with everything that is
 // remembered of it.
-func (is *instances) purge(in *loadedInstance) (err error) {
+func (is *instances) purge(in *loadedInstance, why partition.Deletion) (err error) {
 	is.cfg.Executor.Forget(is.key(in))
 	var newest time.Time
 	switch p, since := is.prepared, is.answers.updates.ended.rememberedSince(in.record); {
@@ -96,7 +96,7 @@ func (is *instances) purge(in *loadedInstance) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := partition.KeepGeneration(&is.state, is.cfg.secret(), in.addr, in.record, true); err != nil {
+	if err := partition.KeepGeneration(&is.state, is.cfg.secret(), in.addr, in.record, why); err != nil {
 		return err
 	}
 	is.purged(in)

@@ -11,7 +11,7 @@ import (
 // maxAheadOfClock is how far ahead of the partition's clock a request with a receipt may have been first sent.
 const maxAheadOfClock = 24 * time.Hour
 
-// OfMessage returns the identity for an event, an update or a signal to which its sender has given an ID. All its copies
+// OfMessage returns the identity for an event, an update, a signal or a call to which its sender has given an ID. All its copies
 // have the same receipt.
 func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (RequestIdentity, error) {
 	if err := history.ValidateMessageID(id); err != nil {
@@ -28,10 +28,11 @@ func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (Reques
 // the receipts for exactly the effects that it has.
 func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	update, _ := q.command.(*UpdateRequest)
+	call, _ := q.command.(*CallRequest)
 	switch q.command.(type) {
 	case *StartRequest, *RaiseRequest, *SignalRequest:
 	default:
-		if update != nil && partition.IsMessageRequest(q.identity.ID) {
+		if (update != nil || call != nil) && partition.IsMessageRequest(q.identity.ID) {
 			break
 		}
 		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", ErrInvalid)}
@@ -51,6 +52,12 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 			return false, err
 		}
 		update.answerAgain(l, q, in, u)
+	case receipt != nil && receipt.Code == codeOK && call != nil:
+		u, err := partition.ReadUpdateByReceipt(&l.state, in.addr, q.identity.ID, receipt)
+		if err != nil {
+			return false, err
+		}
+		call.answerAgain(l, q, u)
 	case receipt != nil:
 		l.answer(q, StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
 	case sent.Before(since):

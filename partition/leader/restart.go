@@ -61,5 +61,6 @@ func (r *StartRequest) noteRestart(in *loadedInstance) {
 	if old := in.replaced; old != nil && r.Replaces != "" {
 		in.record.Restarts = history.RestartedRun{First: old.StartedAs(), Last: old.Execution, Created: old.Created}.After(old.Restarts)
 		in.record.InheritChecks(old)
+		in.record.Chosen, in.record.Input = old.Chosen, old.Input
 	}
 }

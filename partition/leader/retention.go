@@ -234,8 +234,10 @@ func (r *retention) lag() time.Duration {
 	return r.lagSince(earliest(r.behind, r.missed, r.missedBefore))
 }
 
-// purge deletes an ended instance. It returns false if something still needs the instance.
-func (r *retention) purge(e partition.Ended) (bool, error) {
+func (r *retention) purge(e partition.Ended) (bool, error) { return r.remove(e, partition.Expired) }
+
+// remove deletes an ended instance. It returns false if something still needs the instance.
+func (r *retention) remove(e partition.Ended, why partition.Deletion) (bool, error) {
 	in, err := r.purger.instances.load(InstanceRef{e.Hub, e.ID})
 	if err != nil {
 		return false, err
@@ -246,7 +248,7 @@ func (r *retention) purge(e partition.Ended) (bool, error) {
 	if in.job != nil || in.queued || in.unapplied > 0 || len(in.queries) > 0 {
 		return false, nil
 	}
-	if err := r.purger.instances.purge(in); err != nil {
+	if err := r.purger.instances.purge(in, why); err != nil {
 		return false, err
 	}
 	r.stats.Purged++

@@ -172,7 +172,7 @@ func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history
 // it does not exist any more, it is started.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	if !partition.IsWantedAgain(in.record, rewound.Start) {
-		return dl.deliverPlainStart(in, rewound.Start, m)
+		return dl.deliverPlainStart(in, "", rewound.Start, m)
 	}
 	if in.fresh {
 		if err := dl.instances.store(in); err != nil {

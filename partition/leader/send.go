@@ -34,6 +34,7 @@ func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err e
 	if err := validateStart(&start); err != nil {
 		return a, err
 	}
+	start.digestInput(&l.loop.cfg)
 	for status, action := range start.Reuse {
 		if action == Replace && !status.Ended() {
 			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", ErrInvalid)

@@ -42,6 +42,9 @@ type StartRequest struct {
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
 	// RandomID says that the ID was generated for this start, so a purge need not remember it.
 	RandomID bool `msgpack:",omitempty"`
+	// InputDigest is set by a client whose codec may encode equal values differently. With SameOrchestrator, a start that
+	// would use a run with another input fails with [ErrOtherInput].
+	InputDigest history.InputDigest `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
@@ -81,16 +84,29 @@ func (l *Leader) Start(ctx context.Context, req StartRequest) (StartAnswer, erro
 		return StartAnswer{}, err
 	}
 	req.Trace = req.Trace.Clean()
+	req.digestInput(&l.loop.cfg)
 	return l.call(ctx, &request{instance: req.Instance, run: req.Replaces, identity: req.Identity, command: &req})
 }
 
 // do starts the instance, or answers with the existing one as the reuse policy says.
 func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
-	if in.record != nil {
-		if in.record.IsExecution(r.Execution) { // this request has started it
-			l.answers.conclude(q, StartAnswer{r.Execution, true}, nil)
+	if in.record != nil && in.record.IsExecution(r.Execution) { // this request has started it
+		l.answers.conclude(q, StartAnswer{r.Execution, true}, nil)
+		return nil
+	}
+	use, err := l.instances.findUse(in, r.RandomID, nil)
+	if err != nil {
+		return err
+	}
+	if use.run != nil {
+		if refusal, err := r.refusal(l, q, in, use.run); err != nil {
+			return err
+		} else if refusal != nil {
+			l.answers.conclude(q, StartAnswer{}, refusal)
 			return nil
 		}
+	}
+	if in.record != nil {
 		switch r.Reuse[in.record.ShownStatus()] {
 		case KeepExisting:
 			l.answers.conclude(q, StartAnswer{in.record.StartedAs(), false}, nil)
@@ -129,13 +145,14 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
 	before := in.record
-	seed, err := l.instances.createSeeded(in, joinSchedule(r.Scheduled, in.ref.ID, started), r.RandomID)
+	seed, err := l.instances.createSeeded(in, joinSchedule(r.Scheduled, in.ref.ID, started), use)
 	if err != nil {
 		return err
 	}
 	if err := l.lanes.tellReopened(in, before); err != nil {
 		return err
 	}
+	in.record.Input = r.InputDigest
 	r.noteRestart(in)
 	m := l.answers.newMessage(q, started)
 	if m.Event.Extra = seed; r.ScheduledStart.After(l.now) {

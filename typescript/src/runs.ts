@@ -10,7 +10,7 @@ import { inQueue } from "./options.ts";
 import { RunFailed } from "./outcomes.ts";
 
 export interface RunOptions {
-  /** If a run of this orchestrator has the ID, open or ended, use it, and ignore the input and the other options. */
+  /** If a run of this orchestrator has the ID, open or ended, use it, and ignore the other options. Its input must be the same. */
   join?: boolean;
   version?: string;
   queue?: string;

@@ -70,7 +70,8 @@ await node.startWorker((worker) => {
 test("a start refuses a used ID, or joins its run", async () => {
   assert.equal(await (await client.start(Pay, "once", 1)).result(), 1);
   await assert.rejects(client.start(Pay, "once", 2), { status: 409, reason: "exists" });
-  assert.equal(await (await client.start(Pay, "once", 2, { join: true })).result(), 1);
+  assert.equal(await (await client.start(Pay, "once", 1, { join: true })).result(), 1);
+  await assert.rejects(client.start(Pay, "once", 2, { join: true }), { status: 409, reason: "other-input" });
   await assert.rejects(client.start(Order, "once", 2, { join: true }), { reason: "other-orchestrator" });
   await assert.rejects(client.result(Order, "once"), { reason: "other-orchestrator" });
   await assert.rejects(client.result(Pay, "never"), { reason: "not-found" });
@@ -81,7 +82,7 @@ test("a start refuses a used ID, or joins its run", async () => {
 
 test("a start and its result take a name instead of a descriptor", async () => {
   assert.equal(await (await client.start("pay", "named", 1)).result(), 1);
-  assert.equal(await (await client.start("pay", "named", 2, { join: true })).result(), 1);
+  assert.equal(await (await client.start("pay", "named", 1, { join: true })).result(), 1);
   await assert.rejects(client.result("order", "named"), { reason: "other-orchestrator" });
 });
 

@@ -37,7 +37,7 @@ func Start(id history.InstanceID, execution history.ExecutionID, j Job, identity
 	input, err := json.Marshal(State{Job: j})
 	return leader.StartRequest{
 		Instance: leader.InstanceRef{Hub: Hub, ID: id}, Execution: execution, Name: Orchestration.Name(), Input: input,
-		Tags: map[string]string{tagHub: string(j.Hub)}, Identity: identity,
+		Tags: map[string]string{tagHub: string(j.Hub)}, Identity: identity, RandomID: true,
 	}, err
 }
 

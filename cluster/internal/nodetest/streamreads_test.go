@@ -349,7 +349,7 @@ func TestReaderNeverRunsIntoAnotherInstance(t *testing.T) {
 		if _, err := first.Client().Streams(t.Context(), id); !errors.Is(err, client.ErrReplaced) {
 			t.Errorf("the streams of the old handle: %v", err)
 		}
-		_, err := c.Restart(t.Context(), id)
+		_, err := c.Restart(t.Context(), id, client.AllowRepeats())
 		w.must(err)
 		w.hear(c, id).is(t, "a reader after a restart", next.text())
 		w.hear(c, id, client.After(again.all[0].Cursor)).fails(t, "a cursor from before the restart", client.ErrCursor)

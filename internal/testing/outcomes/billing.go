@@ -130,7 +130,7 @@ func (o *order) restartLastResult(ctx context.Context) {
 	o.tolerate("last result", err)
 	for _, r := range v.Recent {
 		if over && r.Time.Unix() == last && r.Status == history.Completed.String() {
-			_, err := o.client.Restart(ctx, r.Instance)
+			_, err := o.client.Restart(ctx, r.Instance, client.AllowRepeats())
 			o.tolerate(fmt.Sprint("restart ", r.Instance), err)
 		}
 	}
@@ -149,7 +149,7 @@ func (o *order) repairFailed(ctx context.Context, e *evidence) {
 		switch as := id + "f"; {
 		case o.program.has(Restart):
 			how = Restart
-			_, err = o.client.Restart(ctx, id)
+			_, err = o.client.Restart(ctx, id, client.AllowRepeats())
 		case o.program.has(Fork):
 			if _, err := o.client.Status(ctx, as); err == nil {
 				continue

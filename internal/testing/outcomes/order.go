@@ -224,7 +224,7 @@ func (o *order) repair(r Repair, e *evidence) bool {
 			}
 		}
 	case Restart:
-		_, err = o.client.Restart(o.ctx, old)
+		_, err = o.client.Restart(o.ctx, old, client.AllowRepeats())
 	case Fork, ForkRedo:
 		id := old + "f"
 		o.ledger.own(id, old)

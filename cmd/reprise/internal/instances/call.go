@@ -27,13 +27,14 @@ The call waits while the entity is locked, or while no node or worker has code f
 	}
 	t.Flags(cmd)
 	input := p.InputFlag(cmd, "data", "input of the operation")
+	sender := messageIDFlag(cmd)
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		payload, err := input()
 		if err != nil {
 			return err
 		}
 		id := cli.EntityID(args[0])
-		r, err := c.AskEntity(ctx, id, args[1], payload)
+		r, err := sender(c).AskEntity(ctx, id, args[1], payload)
 		switch {
 		case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable):
 			return fmt.Errorf("%w; the operation may still run; to see why it waits: %s", err, p.Hint(c, "why", string(id)))

@@ -21,7 +21,7 @@ type existing struct {
 
 func (e *existing) flags(f *pflag.FlagSet) {
 	f.BoolVar(&e.once, "once", false, "if a run of this orchestrator has the ID, use it and start nothing")
-	f.StringVar(&e.replace, "replace", "", "replace an instance that has the ID and one of these `STATUS,...`; ended: any that has ended")
+	f.StringVar(&e.replace, "replace", "", "replace an instance that has the ID and one of these `STATUS,...`")
 }
 
 // options returns the options for a start with these flags.
@@ -41,10 +41,6 @@ func (e *existing) options(f *pflag.FlagSet, id history.InstanceID) ([]client.St
 		names = []string{""} // which is refused
 	}
 	for _, name := range names {
-		if strings.EqualFold(name, "ended") {
-			options = append(options, client.ReplaceExisting())
-			continue
-		}
 		s, err := parseFoundStatus(name)
 		if err != nil {
 			return nil, cli.Usage("--replace %q: %w", e.replace, err)
@@ -65,13 +61,13 @@ func parseFoundStatus(name string) (history.Status, error) {
 	for _, s := range foundStatuses {
 		known = append(known, s.String())
 	}
-	return 0, fmt.Errorf("there is no status %q; want ended, or some of %s", name, strings.Join(known, ", "))
+	return 0, fmt.Errorf("there is no status %q; want some of %s", name, strings.Join(known, ", "))
 }
 
 // withFlags makes the error of a start whose ID is in use name the flags that help.
 func withFlags(err error) error {
 	var exists *client.ExistsError
-	if !errors.As(err, &exists) || errors.Is(err, client.ErrOtherOrchestrator) {
+	if !errors.As(err, &exists) || errors.Is(err, client.ErrOtherOrchestrator) || errors.Is(err, client.ErrOtherInput) {
 		return err
 	}
 	in := exists.Instance

@@ -136,7 +136,7 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 	if m.watchJob != nil {
 		report = m.watchJob(ctx, filter)
 	}
-	id, matched, err := c.StartJob(ctx, filter, change, confirmed)
+	id, matched, err := c.StartJob(ctx, filter, change, confirmed, client.RepeatAllSteps()) // "reprise restart" has asked for its flag
 	if errors.Is(err, client.ErrUnconfirmed) {
 		return fmt.Errorf("%w; look at them with --dry-run, and then repeat the command with --yes or --expect N", err)
 	}

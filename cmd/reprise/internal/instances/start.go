@@ -34,20 +34,19 @@ func StartCommand(p *cli.Program) *cobra.Command {
 		Long: `Start the orchestration NAME, and print the ID of the new instance. With --wait, wait
 for the end, and print only the output, as JSON.
 
-If an instance has the ID, live or ended, the start is refused (exit code 5), unless one of
-these flags is given:
+If a run has the ID, or has had it and was not purged by hand, the start is refused (exit
+code 5), unless one of these flags is given:
 
-  --once                use that instance if it is a run of NAME; the start can be repeated safely
-  --replace STATUS,...  replace it if it has one of these statuses; "ended" stands for all
-                        statuses of ended instances, and a live one is terminated first
+  --once                use that run if it is one of NAME with the same input, and still exists
+  --replace STATUS,...  replace it if it has one of these statuses; a live one is terminated first
 
 You can combine them: --once --replace Failed tries a failed order again, and otherwise returns
-the first result. With --once, a run of another orchestrator is never replaced, and gets no event.
+the first result. With --once or --raise, a run of another orchestrator is never replaced.
 
 With --inputs, start an instance for each line of a file, which is its input as JSON. The ID
-of an instance is the --id-prefix and the number of its line. So a command that was
-interrupted can be repeated: it starts only what is missing. Without --id-prefix, the prefix
-depends on the content of the file. The file can also be a pipe, - for standard input, or one
+of an instance is the --id-prefix and a hash of NAME and its input. So the command can be
+repeated, also with an edited file: it starts only what is missing. To run an input again,
+choose another prefix. The file can also be a pipe, - for standard input, or one
 JSON array over several lines, whose items are the inputs.
 
 With --raise, send an event to the open run with the --id, or else start a run whose first

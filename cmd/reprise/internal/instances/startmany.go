@@ -3,6 +3,7 @@ package instances
 import (
 	"bytes"
 	"context"
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -17,18 +18,26 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/userfile"
 )
 
-// manyStarts starts an orchestration for each line of a file. The IDs of the instances depend only on
-// the file and the flags, so the command can be repeated.
+// manyStarts starts an orchestration for each line of a file. The ID of an instance depends only on
+// the flags and its own input, so the command can be repeated, also after an edit of the file.
 type manyStarts struct {
 	file    string
 	prefix  string
 	name    string
 	options []client.StartOption
 	in      *inputs
+	// secret is that of the payload keys, if there are any. Without it, an ID would confirm a guess at its input.
+	secret []byte
+	// seen counts the inputs so far, by their hash. Equal lines are as many instances.
+	seen map[[hashBytes]byte]uint32
 }
+
+// hashBytes is how much of a hash an ID has.
+const hashBytes = 12
 
 // startsAtOnce is how many starts are under way at a time.
 const startsAtOnce = 32
@@ -49,6 +58,8 @@ func (m *manyStarts) run(ctx context.Context, p *cli.Program, c *client.Client, 
 		return err
 	}
 	defer m.in.close()
+	keys, _ := envelope.Split(c.Codec())
+	m.secret, m.seen = keys.SecretForKeys(), map[[hashBytes]byte]uint32{}
 	lines, err := m.check(p)
 	if err != nil {
 		return err
@@ -61,23 +72,19 @@ func (m *manyStarts) run(ctx context.Context, p *cli.Program, c *client.Client, 
 	if output == "json" {
 		return p.PrintJSON(done)
 	}
-	return cli.Printf(p.Stdout, "started %d instances; %d existed already; their IDs are %s%s\n", done.Started, done.Existing, done.IDPrefix, strings.ToUpper(m.in.unit()))
+	return cli.Printf(p.Stdout, "started %d instances; %d existed already; their IDs begin with %s\n", done.Started, done.Existing, done.IDPrefix)
 }
 
 // check reads the file, counts its inputs, and names the lines that are none. If there is no prefix
-// for the IDs, it makes one from the content.
+// for the IDs, it makes one from the name.
 func (m *manyStarts) check(p *cli.Program) (count int, err error) {
-	sum := sha256.New() // of the exact bytes: with another prefix, a repeated command starts everything again
-	sum.Write([]byte(m.name + "\n"))
 	var bad []string
-	badLines, last := 0, 0
+	badLines := 0
 	var first byte // of the first input
 	err = m.in.each(func(number int, line []byte) error {
 		if count++; count == 1 {
 			first = line[0]
 		}
-		last = number
-		sum.Write(fmt.Appendf(nil, "%d %s\n", number, line))
 		if !json.Valid(line) {
 			if badLines++; badLines <= shownBadLines {
 				bad = append(bad, fmt.Sprintf("line %d: %v", number, userfile.ExplainJSON(json.Unmarshal(line, new(any)), line)))
@@ -102,14 +109,32 @@ func (m *manyStarts) check(p *cli.Program) (count int, err error) {
 		p.Note("%s has one line, so its array is the input of one instance; for an instance for each item, %s", m.in.name, SplitArray)
 	}
 	if m.prefix == "" {
-		m.prefix = hex.EncodeToString(sum.Sum(nil)[:6]) + "-"
+		sum := sha256.Sum256([]byte(m.name))
+		m.prefix = hex.EncodeToString(sum[:4]) + "-"
 	}
-	return count, history.ValidateOrchestrationID(m.id(last))
+	return count, history.ValidateOrchestrationID(history.InstanceID(fmt.Sprintf("%s%x-%d", m.prefix, [hashBytes]byte{}, count)))
 }
 
-func (m *manyStarts) id(line int) history.InstanceID {
-	return history.InstanceID(fmt.Sprint(m.prefix, line))
+// nextID returns the ID for the next input. Spaces, and the order of fields, make no difference.
+func (m *manyStarts) nextID(input []byte) history.InstanceID {
+	var value any
+	d := json.NewDecoder(bytes.NewReader(input))
+	if d.UseNumber(); len(input) <= maxParsedInput && d.Decode(&value) == nil {
+		input, _ = json.Marshal(value) // it has come from JSON
+	}
+	mac := hmac.New(sha256.New, m.secret)
+	mac.Write([]byte(m.name + "\n"))
+	mac.Write(input)
+	hash := [hashBytes]byte(mac.Sum(nil))
+	id := fmt.Sprintf("%s%x", m.prefix, hash)
+	if m.seen[hash]++; m.seen[hash] > 1 {
+		id = fmt.Sprint(id, "-", m.seen[hash])
+	}
+	return history.InstanceID(id)
 }
+
+// maxParsedInput is the size above which the bytes of an input count. Parsing takes many times their memory.
+const maxParsedInput = 256 << 10
 
 // start starts the instances, several at a time. After an error it starts no more, and waits for those that
 // are under way. If a limit of the task hub or an overload refuses a start, it tries again later.
@@ -120,9 +145,9 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 	done.IDPrefix = m.prefix
 	bar := cli.NewProgressBar(p.Stderr)
 	limited := false
-	begin := func(number int, input history.Payload) error {
+	begin := func(id history.InstanceID, input history.Payload) error {
 		for {
-			_, err := c.Start(started, m.name, input, append(slices.Clone(m.options), client.WithID(m.id(number)))...)
+			_, err := c.Start(started, m.name, input, append(slices.Clone(m.options), client.WithID(id))...)
 			after, advice, refused := WhenToRetry(err)
 			if !refused || ctx.Err() != nil {
 				return err
@@ -136,15 +161,11 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 			chans.Sleep(ctx, max(after, 100*time.Millisecond))
 		}
 	}
-	one := func(number int, input history.Payload) {
-		err := begin(number, input)
+	one := func(number int, id history.InstanceID, input history.Payload) {
+		err := begin(id, input)
 		mu.Lock()
 		defer mu.Unlock()
-		switch old, exists := errors.AsType[*client.ExistsError](err); {
-		case exists && !strings.EqualFold(old.Instance.Name, m.name): // workers in other languages ignore the case
-			stop(&cli.AnswerError{Text: fmt.Sprintf("%s %d: the ID %q belongs to a run of another orchestrator: %q, not %q; choose another --id-prefix",
-				m.in.unit(), number, old.Instance.ID, old.Instance.Name, m.name)})
-			return
+		switch {
 		case errors.Is(err, client.ErrExists):
 			done.Existing++
 		case err != nil:
@@ -159,7 +180,7 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 	var running sync.WaitGroup
 	places := make(chan struct{}, startsAtOnce)
 	err = m.in.each(func(number int, line []byte) error {
-		input := bytes.Clone(line)
+		input, id := bytes.Clone(line), m.nextID(line)
 		select {
 		case places <- struct{}{}:
 		case <-ctx.Done():
@@ -167,7 +188,7 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 		}
 		running.Go(func() {
 			defer func() { <-places }()
-			one(number, input)
+			one(number, id, input)
 		})
 		return nil
 	})

@@ -1,40 +1,32 @@
 package instances
 
 import (
-	"strings"
+	"slices"
 	"testing"
 
-	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
 )
 
-// An import that release 0.3 has begun must go on under the same IDs, also if output would escape its lines.
-func TestStartManyKeepsItsPrefix(t *testing.T) {
-	in, err := openInputs("-", strings.NewReader("{\"name\":\"\u200fשלום\"}\n[1,\t2]\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := manyStarts{name: "hello", in: in}
-	const want = "74bdb7379a68-" // as release 0.3 prints it
-	if _, err := m.check(&cli.Program{}); err != nil || m.prefix != want {
-		t.Errorf("got the prefix %q, want %q: %v", m.prefix, want, err)
-	}
-}
-
-// The IDs depend only on the content, so that the command can be repeated.
-func TestManyStartsHaveStableIDs(t *testing.T) {
-	ids := map[string]bool{}
-	for _, content := range []string{"1\n2\n", "1\n2\n", "1\n3\n"} {
-		in, err := openInputs("-", strings.NewReader(content))
-		if err != nil {
-			t.Fatal(err)
+func TestInputKeepsItsIDInAnEditedFile(t *testing.T) {
+	ids := func(secret string, lines ...string) (all []history.InstanceID) {
+		m := manyStarts{name: "pay", prefix: "p-", secret: []byte(secret), seen: map[[hashBytes]byte]uint32{}}
+		for _, line := range lines {
+			all = append(all, m.nextID([]byte(line)))
 		}
-		m := manyStarts{name: "o", in: in}
-		if n, err := m.check(&cli.Program{}); n != 2 || err != nil {
-			t.Fatalf("%d inputs, %v", n, err)
-		}
-		ids[m.prefix] = true
+		return all
 	}
-	if len(ids) != 2 {
-		t.Errorf("prefixes %v, want two", ids)
+	first := ids("", `{"to":"ann","cents":42}`, `7`, `7`, `"2027-01-05T09:00:00Z"`)
+	edited := ids("", `8`, `7`, `{ "cents": 42, "to": "ann" }`, `"2027-01-06T09:00:00Z"`, `7`)
+	if !slices.Equal(first[:3], []history.InstanceID{edited[2], edited[1], edited[4]}) || first[1] == first[2] {
+		t.Errorf("the IDs %q have become %q", first, edited)
+	}
+	for _, other := range []history.InstanceID{edited[0], edited[3], ids("key", `7`)[0]} {
+		if slices.Contains(first, other) {
+			t.Errorf("another input, or another key, has the ID %q", other)
+		}
+	}
+	// An import must go on under the same IDs with a later release.
+	if want := history.InstanceID("p-f5fc24a02e2102c13ea10da5"); first[1] != want {
+		t.Errorf("got the ID %q, want %q", first[1], want)
 	}
 }

@@ -74,6 +74,9 @@ func RestartCommand(p *cli.Program) *cobra.Command {
 activities run again. If it has continued as new, that applies only to its last execution.
 Print the ID of the new instance.
 
+Steps that have had their effect have it again, so a restart needs --allow-repeats. To keep
+them, rewind the run instead. Filters select no sub-orchestrations, unless you give --parent.
+
 The new instance gets none of the events that the old one has received, so send them again, with new message IDs.
 
 The new instance replaces the old one, which must have ended. With --new-id or --id, the
@@ -84,17 +87,22 @@ old one stays as it is, and may still run.`,
 	m.flags(cmd)
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the new instance (default: that of the old one)")
 	cmd.Flags().BoolVar(&asNew, "new-id", false, "give the new instance a random ID")
+	repeats := cmd.Flags().Bool("allow-repeats", false, "accept that all steps run again, also those that have had their effect")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
-		if len(args) == 0 {
-			if cmd.Flags().Changed("id") {
-				return cli.Usage("--id is for one instance; use --new-id")
-			}
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Restart, NewIDs: asNew})
-		}
-		var opts []client.RestartOption
 		if asNew && cmd.Flags().Changed("id") {
 			return cli.Usage("--id and --new-id do not go together")
 		}
+		if len(args) == 0 && cmd.Flags().Changed("id") {
+			return cli.Usage("--id is for one instance; use --new-id")
+		}
+		if !*repeats && !m.dryRun {
+			return &cli.AnswerError{Text: "a restart runs all steps again, also those that have had their effect\n" +
+				`Nothing was done. Use "reprise rewind" to keep them, --dry-run to see what would happen, or --allow-repeats to restart.`}
+		}
+		if len(args) == 0 {
+			return m.change(ctx, p, c, &t, client.Change{Action: history.Restart, NewIDs: asNew})
+		}
+		opts := []client.RestartOption{client.AllowRepeats()}
 		if cmd.Flags().Changed("id") {
 			if err := history.ValidateOrchestrationID(history.InstanceID(as)); err != nil {
 				return err

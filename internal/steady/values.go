@@ -1,46 +1,49 @@
-package engine
+package steady
 
 import (
+	"math"
 	"strconv"
 	"time"
 )
 
-// foundValue is a part of a text that may come from the clock or from NewID.
-type foundValue struct {
-	from, to int
-	form     valueForm
+// Value is a part of a text that may come from the clock or from NewID.
+type Value struct {
+	From, To int
+	Form     Form
 	nanos    int64 // of a time
 	number   int64
 }
 
-type valueForm int
+// Form says what a [Value] looks like.
+type Form int
 
+// The forms.
 const (
-	formOfID     valueForm = iota // a UUID of version 8
-	formOfTime                    // a date with a time of day
-	formOfNumber                  // long enough for a Unix time
+	ID     Form = iota // a UUID of version 8
+	Time               // a date with a time of day
+	Number             // long enough for a Unix time
 )
 
-// nextValue returns the first value at or behind start. It is empty if there is none.
-func nextValue(text []byte, start int) foundValue {
+// Next returns the first value at or behind start. It is empty if there is none.
+func Next(text []byte, start int) Value {
 	const id, firstDash = "????????-????-8???-????-????????????", 8
 	for at := start; at < len(text); at++ {
 		if from := at - firstDash; text[at] == '-' && from >= start && hasForm(text[from:], id) {
-			return foundValue{from: from, to: from + len(id), form: formOfID}
+			return Value{From: from, To: from + len(id), Form: ID}
 		}
 		end := endOfDigits(text, at)
 		if digits := end - at; digits == 4 {
 			if t, size := cutTime(text[at:]); size > 0 {
-				return foundValue{from: at, to: at + size, form: formOfTime, nanos: t.UnixNano()}
+				return Value{From: at, To: at + size, Form: Time, nanos: t.UnixNano()}
 			}
 		} else if digits >= 9 && digits <= 19 {
 			if n, err := strconv.ParseInt(string(text[at:end]), 10, 64); err == nil {
-				return foundValue{from: at, to: end, form: formOfNumber, number: n}
+				return Value{From: at, To: end, Form: Number, number: n}
 			}
 		}
 		at = max(at, end-1)
 	}
-	return foundValue{}
+	return Value{}
 }
 
 // cutTime reads a time as RFC 3339, [time.Time.String] and [time.DateTime] write it. size is 0 if the text begins with
@@ -84,4 +87,23 @@ func hasForm(text []byte, form string) bool {
 		}
 	}
 	return true
+}
+
+// maxOffset is how far from the clock a number can be a Unix time.
+const maxOffset = 400 * 24 * time.Hour
+
+// TimeUnits are those of Unix times, in nanoseconds.
+var TimeUnits = [...]int64{1, 1e3, 1e6, 1e9}
+
+// TimeNear returns a time in nanoseconds. A number is one if it is at most maxOffset from now, in any unit.
+func (v Value) TimeNear(now time.Time) (nanos int64, ok bool) {
+	if v.Form == Time {
+		return v.nanos, true
+	}
+	for _, unit := range TimeUnits {
+		if v.number <= math.MaxInt64/unit && time.Unix(0, v.number*unit).Sub(now).Abs() <= maxOffset {
+			return v.number * unit, true
+		}
+	}
+	return 0, false
 }

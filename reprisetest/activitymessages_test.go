@@ -1,0 +1,180 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/reprisetest"
+)
+
+var (
+	coinJar        = reprise.NewEntity[int]("coinJar")
+	coinJarDeposit = reprise.NewOperation[dueBill, int](coinJar, "deposit")
+	coinJarTake    = reprise.NewOperation[int, int](coinJar, "take")
+	coinJarPeek    = reprise.NewOperation[reprise.None, int](coinJar, "peek")
+	coinJarOfAnn   = coinJar.Key("ann")
+	errOnceMore    = errors.New("try again")
+)
+
+// bindSender binds the bank, and an orchestrator that calls send as an activity.
+func bindSender(r *reprise.Registry, send func(ctx context.Context, c *client.Client, attempt int) (string, error), opts ...reprise.ActivityOption) reprise.Orchestrator[int, string] {
+	reprise.Bind(r, coinJarDeposit, func(_ *reprise.EntityContext, balance *int, b dueBill) (int, error) {
+		*balance += b.Cents
+		return *balance, nil
+	})
+	reprise.Bind(r, coinJarTake, func(_ *reprise.EntityContext, balance *int, cents int) (int, error) {
+		if *balance -= cents; *balance < 0 {
+			return 0, errBounced
+		}
+		return *balance, nil
+	})
+	reprise.Bind(r, coinJarPeek, func(_ *reprise.EntityContext, balance *int, _ reprise.None) (int, error) { return *balance, nil })
+	step, sender := reprise.NewActivity[int, string]("sender.send", opts...), reprise.NewOrchestrator[int, string]("sender")
+	reprise.Bind(r, step, func(ctx context.Context, _ int) (string, error) {
+		return send(ctx, client.From(ctx), reprise.AttemptWithoutKey(ctx).Number)
+	})
+	reprise.Bind(r, sender, func(o *reprise.Orchestration, _ int) (string, error) { return step.Call(o, 0) })
+	return sender
+}
+
+func wantCoinJarBalance(t *testing.T, c *client.Client, want int) {
+	t.Helper()
+	if got, err := client.CallEntity(t.Context(), c, coinJarOfAnn, coinJarPeek, reprise.None{}); got != want || err != nil {
+		t.Errorf("the balance is %d, want %d: %v", got, want, err)
+	}
+}
+
+func TestRepeatedActivitySendsOnce(t *testing.T) {
+	counter, added, raised := reprise.NewOrchestrator[int, int]("counter"), reprise.NewEvent[dueBill]("added"), reprise.NewUpdate[dueBill, int]("raised")
+	underEachCodec(t, func(t *testing.T, codec reprise.Codec) {
+		p := newPayments(reprise.WithCodec(codec))
+		reprise.Bind(p.Registry, counter, func(o *reprise.Orchestration, sum int) (int, error) {
+			raised.Handle(o, func(b dueBill) (int, error) { sum += b.Cents; return sum, nil })
+			for {
+				b, err := added.Await(o)
+				if sum += b.Cents; err != nil || b.Cents == 0 {
+					return sum, err
+				}
+			}
+		})
+		sender := bindSender(p.Registry, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			bill := func(cents int) dueBill { return dueBill{cents, time.Now()} }
+			first, err1 := client.CallEntity(ctx, c, coinJarOfAnn, coinJarDeposit, bill(100))
+			second, err2 := client.CallEntity(ctx, c, coinJarOfAnn, coinJarDeposit, bill(100))
+			_, err3 := client.RunAndRaise(ctx, c, counter, 0, added, bill(1), client.WithID("counter"))
+			_, err4 := client.Update(ctx, c, "counter", raised, bill(20))
+			_, err5 := client.Execute(ctx, c, settleBill, bill(5))
+			_, err6 := client.Execute(ctx, c, settleBill, bill(5))
+			_, err7 := client.Execute(ctx, c, settleBill, bill(6), client.WithID("o6"))
+			err := errors.Join(err1, err2, err3, err4, err5, err6, err7,
+				client.Signal(ctx, c, coinJarOfAnn, coinJarDeposit, bill(3)), client.Raise(ctx, c, "counter", added, bill(300)))
+			if err == nil && attempt == 1 {
+				err = reprise.RetryAfter(errOnceMore, time.Hour) // longer than the answers to plain requests are remembered
+			}
+			return fmt.Sprint(first, second), err
+		})
+		n := reprisetest.Start(t, p.Registry)
+		ctx, c := t.Context(), n.Client()
+		h, err := client.Run(ctx, c, sender, 0)
+		wantKinds(t, err, nil)
+		time.Sleep(time.Minute) // simulated; the first attempt ends
+		n.Crash()
+		if got, err := h.Result(ctx); got != "100 200" || err != nil {
+			t.Errorf("the second attempt has got %q, %v", got, err)
+		}
+		wantCoinJarBalance(t, c, 203)
+		p.want(t, 5, 5, 6)
+		wantKinds(t, client.Raise(ctx, c, "counter", added, dueBill{}), nil)
+		if sum, err := client.Attach(c, counter, "counter").Result(ctx); sum != 321 || err != nil {
+			t.Errorf("the messages add up to %d, %v", sum, err)
+		}
+	})
+}
+
+func TestMessagesOfAnActivityAreNotLost(t *testing.T) {
+	deposit := func(ctx context.Context, c *client.Client) error {
+		_, err := client.CallEntity(ctx, c, coinJarOfAnn, coinJarDeposit, dueBill{Cents: 1})
+		return err
+	}
+	for name, c := range map[string]struct {
+		send    func(ctx context.Context, c *client.Client, attempt int) (string, error)
+		opts    []reprise.ActivityOption
+		balance int // with the 50 that come after the first attempt
+	}{
+		"it resumes": {balance: 56, send: func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			row, err := reprise.Progress[int](ctx)
+			for ; row < 6 && err == nil; row++ {
+				if err = errors.Join(reprise.Heartbeat(ctx, row), deposit(ctx, c)); row == 3 && attempt == 1 {
+					err = errOnceMore
+				}
+			}
+			return "", err
+		}},
+		"it is local": {balance: 51, opts: []reprise.ActivityOption{reprise.Local()}, send: func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			if err := deposit(ctx, c); err != nil || attempt > 1 {
+				return "", err
+			}
+			return "", errOnceMore
+		}},
+		"it polls": {balance: 50, send: func(ctx context.Context, c *client.Client, _ int) (string, error) {
+			if balance, err := client.CallEntity(ctx, c, coinJarOfAnn, coinJarPeek, reprise.None{}); err != nil || balance > 0 {
+				return "", err
+			}
+			return "", errOnceMore
+		}},
+		"its call fails at first": {balance: 20, send: func(ctx context.Context, c *client.Client, _ int) (string, error) {
+			if _, err := client.CallEntity(ctx, c, coinJarOfAnn, coinJarTake, 30); err != nil {
+				return "", errOnceMore
+			}
+			return "", nil
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				sender := bindSender(r, c.send, append(c.opts, reprise.Retry(2, time.Minute))...)
+				ctx, api := t.Context(), start(t, r).Client()
+				h, err := client.Run(ctx, api, sender, 0)
+				wantKinds(t, err, nil)
+				time.Sleep(time.Second) // simulated; the first attempt ends
+				wantKinds(t, client.Signal(ctx, api, coinJarOfAnn, coinJarDeposit, dueBill{Cents: 50}), nil)
+				_, err = h.Result(ctx)
+				wantKinds(t, err, nil)
+				wantCoinJarBalance(t, api, c.balance)
+			})
+		})
+	}
+}
+
+func TestCallWithMessageIDRunsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		bindSender(r, nil)
+		nodes := reprisetest.Start(t, r, reprisetest.Nodes(3))
+		ctx, c := t.Context(), nodes.Client()
+		deposit := func(id string) (int, error) {
+			return client.CallEntity(ctx, c.WithMessageID(id), coinJarOfAnn, coinJarDeposit, dueBill{Cents: 1})
+		}
+		for i, id := range []string{"a", "b", "a", "b"} {
+			if got, err := deposit(id); got != 1+i%2 || err != nil {
+				t.Errorf("call %d has got %d, %v", i, got, err)
+			}
+			victim := nodes.Leader(coinJarOfAnn.ID())
+			nodes.Kill(victim)
+			nodes.Restart(victim)
+		}
+		wantCoinJarBalance(t, c, 2)
+		_, err := c.Purge(ctx, coinJarOfAnn.ID())
+		wantKinds(t, err, nil)
+		_, err = deposit("a")
+		wantKinds(t, err, client.ErrReplyGone)
+	})
+}
