@@ -23,6 +23,7 @@ import (
 // the call is committed. The operation runs after that, exactly once. If it fails,
 // [Client.FailedSignals] lists it. See [Client.SignalEntity] for the errors.
 func Signal[State, In, Out any](ctx context.Context, c *Client, e reprise.EntityRef[State], p reprise.Operation[State, In, Out], input In, opts ...SignalOption) error {
+	ctx = noteRaw[In](ctx)
 	payload, err := c.encode(input, "input of operation %q", p.Name())
 	if err != nil {
 		return err

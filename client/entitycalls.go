@@ -28,6 +28,7 @@ import (
 // gets the first result, or [ErrReplyGone]. An operation that has failed, or has only read the state, runs again.
 func CallEntity[State, In, Out any](ctx context.Context, c *Client, e reprise.EntityRef[State], p reprise.Operation[State, In, Out], input In, opts ...CallEntityOption) (Out, error) {
 	var none Out
+	ctx = noteRaw[In](ctx)
 	payload, err := c.encode(input, "input of operation %q", p.Name())
 	if err != nil {
 		return none, err

@@ -15,6 +15,7 @@ import (
 // The event arrives exactly once, and is kept until the orchestration waits for it or ends.
 // If it has ended already, the error is [ErrEnded]. See [Client.RaiseEvent] for the others.
 func Raise[T any](ctx context.Context, c *Client, id history.InstanceID, e reprise.Event[T], data T, opts ...RaiseOption) error {
+	ctx = noteRaw[T](ctx)
 	payload, err := c.encode(data, "data of event %q", e.Name())
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ import (
 //
 // Interceptors of the client see the operation "start", with the name of the event in [Call].Message.
 func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, e reprise.Event[T], data T, opts ...StartOption) (Handle[Out], error) {
+	ctx = noteRaw[T](ctx)
 	s, err := newSending(c, d, input, "data of event %q", e.Name(), data, opts)
 	if err != nil {
 		return Handle[Out]{}, err
@@ -48,6 +49,7 @@ func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orche
 // refuses the update or fails it. Then the handle is valid beside the error. An update moves on to the next run,
 // too, and the handle then refers to that run.
 func RunAndUpdate[In, Out, U, R any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, u reprise.Update[U, R], in U, opts ...StartOption) (h Handle[Out], out R, err error) {
+	ctx = noteRaw[U](ctx)
 	s, err := newSending(c, d, input, "input of update %q", u.Name(), in, opts)
 	if err != nil {
 		return h, out, err

@@ -14,6 +14,7 @@ import (
 // for the errors. If an instance has the ID, the error is [ErrExists], and [Attach] returns a
 // handle for that instance.
 func Run[In, Out any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, opts ...StartOption) (Handle[Out], error) {
+	ctx = noteRaw[In](ctx)
 	payload, opts, err := prepare(c, d, input, opts)
 	if err != nil {
 		return Handle[Out]{}, err
@@ -31,6 +32,7 @@ func Run[In, Out any](ctx context.Context, c *Client, d reprise.Orchestrator[In,
 // orchestration continues.
 func Execute[In, Out any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, opts ...StartOption) (Out, error) {
 	var none Out
+	ctx = noteRaw[In](ctx)
 	payload, opts, err := prepare(c, d, input, opts)
 	if err != nil {
 		return none, err

@@ -22,6 +22,7 @@ import (
 func Update[In, Out any](ctx context.Context, c *Client, id history.InstanceID, u reprise.Update[In, Out], in In) (Out, error) {
 	var none Out
 	what := fmt.Sprintf("update %q of %q", u.Name(), id)
+	ctx = noteRaw[In](ctx)
 	payload, err := c.encode(in, "input of %s", what)
 	if err != nil {
 		return none, err
