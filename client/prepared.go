@@ -139,11 +139,13 @@ type Receipt struct {
 // ErrOtherCluster: the cluster is not that of [Receipt].Cluster. It has done nothing.
 var ErrOtherCluster = fmt.Errorf("%w: the request is for another cluster", ErrRefused)
 
-// ClusterID returns the ID of the cluster that answers now. Unlike [Client.Cluster], it needs no role. Nodes of old
-// releases may answer with an empty ID.
+// ClusterID returns the ID of the cluster that answers now. Unlike [Client.Cluster], it needs no role.
 func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	what := c.general("cluster-id", "ask for the ID of the cluster")
 	m, err := ask(ctx, c, what, reprisev1.NewRepriseServiceClient, reprisev1.RepriseServiceClient.GetRoutes, &reprisev1.GetRoutesRequest{})
+	if err == nil && m.GetClusterId() == "" {
+		err = fmt.Errorf("%s: %w: the node has not joined a cluster yet", what.what, ErrUnavailable)
+	}
 	return m.GetClusterId(), err
 }
 

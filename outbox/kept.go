@@ -32,8 +32,8 @@ func groupOf(cluster string) int64 {
 // target is the cluster to which a relay delivers. All rows that other clusters have taken were waiting again before it
 // became the target, so nothing overtakes them. Any other cluster refuses the deliveries.
 type target struct {
-	cluster string // empty if the nodes are too old to tell
-	unknown error  // why no cluster has been the target yet
+	cluster string
+	unknown error // why no cluster has been the target yet
 }
 
 var errNotAsked = errors.New("the relay has not asked for the ID of the cluster yet")
@@ -43,19 +43,14 @@ func (b *Outbox) follow(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	cluster, err := b.client.ClusterID(limited)
-	if err == nil && cluster != "" {
+	if err == nil {
 		err = b.takeBackFromOthers(ctx, cluster)
 	}
 	switch before := b.target.Load(); {
-	case before.unknown != nil:
-		// Only the text: a refusal of this call is not one of a row.
-		next := &target{cluster: cluster}
-		if err != nil {
-			next = &target{unknown: errors.New(err.Error())}
-		}
-		b.target.Store(next)
-	case err == nil && cluster != "" && cluster != before.cluster:
+	case err == nil && cluster != before.cluster:
 		b.target.Store(&target{cluster: cluster})
+	case err != nil && before.unknown != nil: // only the text, because a refusal of this call is not one of a row
+		b.target.Store(&target{unknown: errors.New(err.Error())})
 	}
 	return err
 }

@@ -84,6 +84,7 @@ func TestCopiesShareTheRows(t *testing.T) {
 			box, err := d.open(r.box.client, t.Output())
 			r.must(err)
 			t.Cleanup(func() { box.db.Close() })
+			box.target.Store(r.box.target.Load())
 			pools = append(pools, box.db)
 			rig{T: t, box: box}.relay()
 		}

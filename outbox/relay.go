@@ -84,7 +84,7 @@ type line struct {
 }
 
 func (b *Outbox) newLine(kind string) *line {
-	return &line{Outbox: b, search: search{kind: kind}, places: maxDeliveries, bytes: maxBytes, ends: make(chan *delivery, maxDeliveries)}
+	return &line{Outbox: b, search: search{kind: kind}, to: b.target.Load(), places: maxDeliveries, bytes: maxBytes, ends: make(chan *delivery, maxDeliveries)}
 }
 
 func (l *line) run(ctx context.Context, wake <-chan struct{}) {
@@ -148,9 +148,11 @@ func (l *line) round(ctx context.Context) error {
 	if !l.hasWork() {
 		return nil
 	}
-	if to := l.target.Load(); to != l.to { // older rows may wait again
-		l.to, l.search = to, search{kind: l.kind, asked: true}
+	to := l.target.Load()
+	if to.cluster != l.to.cluster { // older rows may wait again
+		l.search = search{kind: l.kind, asked: true}
 	}
+	l.to = to
 	var gone []int64
 	for _, d := range l.ended {
 		gone = append(gone, d.awaited()...)

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// intercept gives the outbox a client whose deliveries end in a function. It connects to nothing, and its cluster has no ID.
+// intercept gives the outbox a client whose deliveries end in a function. It connects to nothing.
 func (r rig) intercept(deliver client.Handler) {
 	nowhere := client.WithDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 	c, err := client.Dial([]string{"127.0.0.1:1"}, nowhere, client.WithInterceptor(func(next client.Handler) client.Handler {
@@ -27,7 +27,7 @@ func (r rig) intercept(deliver client.Handler) {
 			case "deliver":
 				return deliver(ctx, call)
 			case "cluster-id":
-				return nil
+				return client.ErrUnavailable
 			}
 			return next(ctx, call)
 		}
@@ -35,6 +35,7 @@ func (r rig) intercept(deliver client.Handler) {
 	r.must(err)
 	r.Cleanup(func() { c.Close() })
 	r.box.client = c
+	r.box.target.Store(&target{cluster: "intercepted"})
 }
 
 func TestFailedRowsHoldUpNoNewOne(t *testing.T) {

@@ -219,7 +219,9 @@ func onTables(t *testing.T, test func(rig)) {
 // settle polls once, and returns when the line has nothing left to do.
 func (r rig) settle(l *line) {
 	r.Helper()
-	r.must(r.box.follow(r.Context()))
+	if r.box.target.Load().unknown != nil {
+		r.must(r.box.follow(r.Context()))
+	}
 	for l.asked = true; l.hasWork(); l.gather(nil) {
 		r.must(l.round(r.Context()))
 		l.nextSweep = time.Now().Add(time.Hour)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -25,14 +26,20 @@ var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata re
 
 var errOtherCluster = errors.New("another cluster answers")
 
-// checkCluster refuses a call whose metadata names another cluster. A node without a cluster takes no call anyway.
+// checkCluster refuses a call whose metadata names another cluster.
 func checkCluster(ctx context.Context, b Backend) error {
-	if want := first(ctx, "reprise-cluster"); want != "" {
-		if is := b.ClusterID(); is != "" && is != want {
-			return fmt.Errorf("%w: this is cluster %s, not %.64s", errOtherCluster, is, want)
-		}
+	want := first(ctx, "reprise-cluster")
+	if want == "" {
+		return nil
 	}
-	return nil
+	switch is := b.ClusterID(); is {
+	case want:
+		return nil
+	case "": // the call would wait, and then reach whichever cluster the node joins
+		return fmt.Errorf("%w: this node has not joined a cluster yet", cluster.ErrUnavailable)
+	default:
+		return fmt.Errorf("%w: this is cluster %s, not %.64s", errOtherCluster, is, want)
+	}
 }
 
 // withReceipt makes a call of the plain service with a receipt.

@@ -401,6 +401,6 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Billing:   {features{Start}, features{Down, Mended, Early, Backfilled, Slow, Stubborn}, features{Belated, Accrues, CatchesUp, Restart, Fork, Queued}, nil},
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Listed, Resorts}, nil},
-	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, nil, nil},
+	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, features{ByOutbox}, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }
