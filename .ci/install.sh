@@ -39,6 +39,9 @@ deployment() {
     from_conda 'kube-apiserver kube-controller-manager kubectl etcd' kubernetes-server kubernetes-client etcd
 }
 
+# A nightly test makes backups in SeaweedFS, an S3 server. Outside of CI it may be skipped.
+seaweedfs() { [ -z "${CI:-}" ] || from_conda weed seaweedfs; }
+
 # from_conda 'PROGRAM…' PACKAGE… installs self-contained programs from conda-forge, unless all of them are there.
 from_conda() (
   read -ra programs <<<"$1" && shift

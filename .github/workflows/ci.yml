@@ -51,7 +51,7 @@ jobs:
       matrix:
         include:
           - name: all tests
-            sections: browser alerts javascript postgres deployment tools test-all
+            sections: browser alerts javascript postgres seaweedfs deployment tools test-all
           - name: race on whole nodes
             sections: race-nodes
     steps:
