@@ -106,16 +106,16 @@ func TestObjectStorage(t *testing.T) {
 		}
 	}
 	with("AZURE_STORAGE_KEY=d3Jvbmc=").run(t, "backup", "--plain", "--to", place).want(t, 7, "", "AZURE_STORAGE_KEY")
-	c.run(t, "backup", "--plain", "--to", "azblob://other").want(t, 7, "", "create the container")
+	c.run(t, "backup", "--plain", "--to", "azblob://other").want(t, 7, "", "The specified container does not exist", "create the container")
 
 	n.kill(t)
 	must(os.RemoveAll(n.dir))
 	succeeds(c.run(t, "restore", "--resume", "--from", place, "--name", n.name, "--data-dir", n.dir))
 	n.start(t)
 
-	c.run(t, "hub", "set", "--archive", "ftp://box").want(t, 5, "", "azblob://CONTAINER")
+	c.run(t, "hub", "set", "--plain", "--archive", "ftp://box").want(t, 5, "", "azblob://CONTAINER")
 	for _, hub := range hubs {
-		succeeds(c.run(t, "hub", "set", hub, "--archive", hub+"://box/archive", "--retain-completed", "1s", "--yes"))
+		succeeds(c.run(t, "hub", "set", hub, "--plain", "--archive", hub+"://box/archive", "--retain-completed", "1s", "--yes"))
 		c.run(t, "hub", "read-archive", hub+"://box/nothing").want(t, 2, "", "no files of an archive")
 		c.run(t, "hub", "read-archive", hub+"://other").want(t, 7, "", "create")
 	}

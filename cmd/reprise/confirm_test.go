@@ -43,7 +43,7 @@ func TestFiltersNeedConsent(t *testing.T) {
 
 func TestHubSetNeedsConsentToKeepLess(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
-	exits(t, cli.ExitOK, "hub set patio --retain-failed 90d --keep-executions 3 --archive "+t.TempDir()) // it is empty
+	exits(t, cli.ExitOK, "hub set patio --retain-failed 90d --keep-executions 3 --plain --archive "+t.TempDir()) // it is empty
 	exits(t, cli.ExitOK, "start split --input 1 --id t --task-hub patio")
 	before := exits(t, cli.ExitOK, "hub show patio -o json")
 	settings := before[strings.Index(before, `"retainCompleted"`):]

@@ -125,6 +125,36 @@ func TestEncryptedBackupInAllPlaces(t *testing.T) {
 	})
 }
 
+func TestArchiveNeedsAKeyOrPlain(t *testing.T) {
+	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
+	t.Setenv("REPRISE_PLAIN", "true") // for backups
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	encrypt := " --encrypt-to " + key.Recipient().String()
+	for _, c := range []struct {
+		flags     string
+		code      int
+		encrypted bool
+	}{
+		{"--archive /mnt/a", cli.ExitUsage, false},
+		{"--archive /mnt/a --plain" + encrypt, cli.ExitUsage, false},
+		{"--archive /mnt/a" + encrypt, cli.ExitOK, true},
+		{"--archive /mnt/b", cli.ExitOK, true},
+		{"--plain=false", cli.ExitUsage, false},
+		{"--plain", cli.ExitOK, false},
+		{"--archive /mnt/b", cli.ExitOK, false},
+		{"--archive /mnt/c", cli.ExitUsage, false},
+		{"--archive=", cli.ExitOK, false},
+	} {
+		got := try(t, "", strings.Fields("hub set orders "+c.flags)...)
+		if got.code != c.code || strings.Contains(got.stdout, "(encrypted)") != c.encrypted {
+			t.Errorf("%s: %+v", c.flags, got)
+		}
+	}
+}
+
 // The variable is meant for backups.
 func TestKeyOfBackupsIsNotForArchives(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))

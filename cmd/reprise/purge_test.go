@@ -59,7 +59,7 @@ func TestPurgeDoesNotArchive(t *testing.T) {
 	if got := try(t, "", "purge", "i"); got.stderr != "" {
 		t.Errorf("without an archive: %+v", got)
 	}
-	try(t, "", "hub", "set", "default", "--archive", "/mnt/a")
+	try(t, "", "hub", "set", "default", "--archive", "/mnt/a", "--plain")
 	for _, args := range []string{"purge i", "purge --name boat --dry-run", "purge --name boat --yes"} {
 		if got := try(t, "", strings.Fields(args)...); got.code != 0 || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: %+v", args, got)

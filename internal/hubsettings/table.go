@@ -21,7 +21,7 @@ var Table = []Setting{
 	{Name: "archive", Field: "Archive",
 		Help: "`directory`, s3://BUCKET/FOLDER or azblob://CONTAINER/FOLDER to which orchestrations are written before retention purges them; \"\": none"},
 	{Name: "encrypt_to", Field: "EncryptTo",
-		Help: "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated; none: do not encrypt"},
+		Help: "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated"},
 	{Name: "starts_per_second", Field: "Limits.StartsPerSecond", Help: "how many orchestrations clients may start a second; 0: no limit"},
 	{Name: "open_instances", Field: "Limits.OpenInstances", Help: "clients start no more while so many orchestrations have not ended; 0: no limit"},
 	{Name: "stored_bytes", Field: "Limits.StoredBytes",

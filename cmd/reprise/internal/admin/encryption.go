@@ -1,12 +1,16 @@
 package admin
 
 import (
+	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-run/reprise/backup"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
 )
 
@@ -29,13 +33,29 @@ func wantKeyOrPlain(what string) error {
 		"Whoever can read a plain %s sees all inputs and results. \"age-keygen -o %[1]s.key\" makes a key.", what)
 }
 
-// archiveKeys returns the setting of a task hub for the values of --encrypt-to.
-func archiveKeys(values []string) (string, error) {
-	if len(values) == 1 && values[0] == "none" {
-		return "", nil
+// chooseKeys completes a change with --encrypt-to or --plain. A new archive needs one of them, unless the task hub has keys.
+func (change hubChange) chooseKeys(ctx context.Context, c *client.Client, encryptTo []string, plain bool) error {
+	if change.settings == nil {
+		return nil
 	}
-	names, err := publicKeys(values)
-	return strings.Join(names, " "), err
+	keys, err := publicKeys(encryptTo)
+	change.settings.EncryptTo = strings.Join(keys, " ")
+	switch {
+	case err != nil:
+		return err
+	case slices.Contains(change.fields, history.HubEncryptTo):
+		if plain == (len(keys) > 0) {
+			return wantKeyOrPlain("archive")
+		}
+		return nil
+	case change.settings.Archive == "":
+		return nil
+	}
+	hub, err := hubOf(ctx, c, change.name == "")
+	if err == nil && hub.Settings.EncryptTo == "" && hub.Settings.Archive != change.settings.Archive {
+		return wantKeyOrPlain("archive")
+	}
+	return err
 }
 
 // identityFiles is the value of --identity.

@@ -67,7 +67,7 @@ func hubShowCommand(p *cli.Program) *cobra.Command {
 
 func hubSetCommand(p *cli.Program) *cobra.Command {
 	var t cli.Target
-	var others, inherit, dryRun bool
+	var others, inherit, dryRun, plain bool
 	var consent cli.Confirmation
 	var s history.HubSettings
 	var encryptTo []string
@@ -80,6 +80,7 @@ name stay as they are.
 Retention is for how long ended orchestrations stay, such as 36h or 30d, or "forever". When it
 is over, the cluster purges them, with their histories. With --archive, it writes them to files before.
 Each node needs that directory, or the variables for that storage, and "reprise purge" writes nothing there.
+A new archive needs a public key in --encrypt-to, or --plain.
 
 A shorter retention also applies to orchestrations that have ended already. The command says how
 many it purges. It asks before a task hub that is not empty keeps less, and a script needs --yes.
@@ -98,6 +99,7 @@ wait. What runs goes on.`,
 	consent.Flag(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
 	f := settingFlags(&s, &encryptTo)
+	f.BoolVar(&plain, "plain", false, "do not encrypt the archive")
 	cmd.Flags().AddFlagSet(f)
 	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, args []string) error {
 		changed := cli.Given(f)
@@ -111,10 +113,6 @@ wait. What runs goes on.`,
 		case !inherit && len(changed) == 0:
 			return cli.Usage("name at least one setting, such as --retain-completed 30d")
 		}
-		var err error
-		if s.EncryptTo, err = archiveKeys(encryptTo); err != nil {
-			return err
-		}
 		var change hubChange
 		if !others {
 			change.name = history.TaskHub(t.Hub)
@@ -123,7 +121,14 @@ wait. What runs goes on.`,
 			change.settings = &s
 		}
 		for _, flag := range changed {
-			change.fields = append(change.fields, history.HubField(strings.ReplaceAll(flag.Name, "-", "_")))
+			field := history.HubField(strings.ReplaceAll(flag.Name, "-", "_"))
+			if flag.Name == "plain" {
+				field = history.HubEncryptTo
+			}
+			change.fields = append(change.fields, field)
+		}
+		if err := change.chooseKeys(ctx, c, encryptTo, plain); err != nil {
+			return err
 		}
 		if err := noteRetention(ctx, p, c, change); err != nil {
 			return err
