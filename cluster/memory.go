@@ -23,6 +23,10 @@ func sizeLog(cfg *raftlog.Config, b memory.Budget) {
 	cfg.CacheBytes, cfg.MemTableBytes, cfg.OpenFiles, cfg.Compactions = s.CacheBytes, s.MemTableBytes, s.OpenFiles, s.Compactions
 	cfg.TransitBytes = b.Transit
 	cfg.Unapplied = b.Replays // so the next large turn or request waits until the last one is written
+	// If the size of the disk is unknown, it counts as large.
+	if disk, err := cfg.FS.GetDiskUsage(cfg.FS.PathDir(cfg.Dir)); err == nil {
+		cfg.FitDisk(disk.TotalBytes)
+	}
 }
 
 // leaderBudget returns the budget for the leader of a partition. The node may come to lead all of them, and each

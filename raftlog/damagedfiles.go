@@ -184,10 +184,7 @@ func (h *Host) usesTable(path string) bool {
 // preventStall gives up shortly before failing compactions make Pebble block all writes, for ever.
 func (d *damagedFiles) preventStall() {
 	h := d.host
-	nearlyFull := func(db *pebble.DB, o *pebble.Options) bool {
-		return int(db.Metrics().Levels[0].Sublevels) >= o.L0StopWritesThreshold*3/4
-	}
-	if d.failures.Load() > 0 && (nearlyFull(h.state, h.storeOptions()) || nearlyFull(h.log.db, h.logStoreOptions())) {
+	if d.failures.Load() > 0 && h.isAboutToStall() {
 		h.fatal(fmt.Errorf("compactions fail on %s: %w", strings.Join(h.DamagedFiles(), ", "), pebble.ErrCorruption))
 	}
 }

@@ -123,8 +123,10 @@ func (fs *diskFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	switch category {
 	case walCategory:
 		watched.File = &freshWAL{File: f}
-	case flushCategory, compactionCategory:
+	case flushCategory:
 		return newTableFile(watched), nil
+	case compactionCategory:
+		return newTableFile(&compactionFile{diskFile: watched}), nil
 	case manifestCategory:
 		// Pebble creates a file that points to the new manifest, and only then syncs the directory. If a power
 		// cut kept only that file, the store could not be opened.

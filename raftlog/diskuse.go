@@ -40,6 +40,15 @@ func (h *Host) diskUseOf(store string) (total int64, err error) {
 
 // ProbeDisk causes one fsync of the log store, for [Config].TimeFsync. A failure is fatal. After Close it does nothing.
 func (h *Host) ProbeDisk() {
+	h.whileOpen(func() {
+		if err := h.log.db.LogData([]byte{0}, pebble.Sync); err != nil {
+			h.fatal(fmt.Errorf("write to the log store: %w", err))
+		}
+	})
+}
+
+// whileOpen calls f, unless the host has failed or closes. Close waits for f.
+func (h *Host) whileOpen(f func()) {
 	h.mu.Lock()
 	if h.closed || h.failed() {
 		h.mu.Unlock()
@@ -48,7 +57,5 @@ func (h *Host) ProbeDisk() {
 	h.tasks.Add(1)
 	h.mu.Unlock()
 	defer h.tasks.Done()
-	if err := h.log.db.LogData([]byte{0}, pebble.Sync); err != nil {
-		h.fatal(fmt.Errorf("write to the log store: %w", err))
-	}
+	f()
 }

@@ -205,7 +205,8 @@ func (g *Group) truncateWith(limit func(to uint64) uint64) error {
 	g.log.mu.RUnlock()
 	to = limit(to)
 	bytes := g.log.bytesAfter(0) - g.log.bytesAfter(to)
-	if g.running() == nil || to < first || to-first+1 < uint64(cfg.TruncateEntries) && bytes < truncateBytes {
+	tooLittle := to-first+1 < uint64(cfg.TruncateEntries) && bytes < truncateBytes
+	if g.running() == nil || to < first || tooLittle && !g.host.freeing.Load() {
 		return nil
 	}
 	return g.log.truncate(to)

@@ -51,6 +51,10 @@ type Host struct {
 	cause       atomic.Pointer[error] // the first error that was fatal
 	skipped     atomic.Uint64
 
+	short   chan struct{} // capacity 1: see [Host.FreeSpace]
+	freeing atomic.Bool   // set during a pass that frees space
+	noRoom  atomic.Bool   // a compaction has failed for lack of space, since the flusher's last round
+
 	journalBytes atomic.Uint64 // what the journal of each replica may take; 0: not known
 
 	// making holds a lock per group (several groups share one) for the time in which its
@@ -72,6 +76,7 @@ func newHost(cfg Config) *Host {
 		streams: make(chan struct{}, 1),
 		senders: make(chan struct{}, snapshotSenders),
 		stop:    make(chan struct{}),
+		short:   make(chan struct{}, 1),
 		groups:  make(map[GroupID]*Group),
 		damaged: make(map[GroupID]string),
 	}

@@ -49,6 +49,7 @@ func Open(cfg Config) (*Host, error) {
 	h.handle()
 	h.tasks.Go(func() { h.ages.run(h.stop) })
 	h.tasks.Go(h.files.run)
+	h.tasks.Go(h.keepFreeingSpace)
 	if cfg.Sleeper == nil {
 		h.tasks.Go(h.scrubber.run)
 	}
@@ -185,6 +186,9 @@ func (h *Host) newCache() *pebble.Cache {
 	return pebble.NewCache(h.cfg.CacheBytes + 2*h.cfg.MemTableBytes + 2*h.cfg.logMemTableBytes())
 }
 
+// baseLevelBytes is the size of the level of the state store into which level 0 is compacted.
+func (c Config) baseLevelBytes() int64 { return max(64<<20, 4*c.MemTableBytes) }
+
 // logFileShare: the log store, which is rarely read, gets 1/logFileShare of the open files.
 const logFileShare = 4
 
@@ -206,7 +210,7 @@ func (h *Host) storeOptions() *pebble.Options {
 	if h.cfg.MemTableBytes >= 8<<20 {
 		o.L0CompactionThreshold, o.L0StopWritesThreshold = 12, 24
 	}
-	o.LBaseMaxBytes = max(64<<20, 4*h.cfg.MemTableBytes)
+	o.LBaseMaxBytes = h.cfg.baseLevelBytes()
 	o.Experimental.CompactionDebtConcurrency = uint64(o.LBaseMaxBytes) // each such backlog allows one more compaction
 	for i := range o.Levels {
 		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }

@@ -180,6 +180,10 @@ func (r *reclaimer) round() {
 	if h.ended() {
 		return
 	}
+	if h.noRoom.Swap(false) && h.isAboutToStall() { // a node that hangs would be worse than a dead one
+		h.end(errCompactionRoom)
+		return
+	}
 	err := h.log.finishDiscards(excisePatience)
 	if r.rounds++; err == nil && (h.log.truncated.excised.Swap(false) || r.rounds%garbageRounds == 0) {
 		err = h.log.sweep(h.log.files.DropBefore)

@@ -43,6 +43,10 @@ func (e *storeEvents) flushEnd(info pebble.FlushInfo) {
 }
 
 func (e *storeEvents) compactionEnd(info pebble.CompactionInfo) {
+	if errors.Is(info.Err, errCompactionRoom) {
+		e.host.noRoom.Store(true)
+		e.compactions.BackOff(noRoomPause)
+	}
 	if pebble.IsCorruptionError(info.Err) {
 		e.handled.Store(pebble.ExtractDataCorruptionInfo(info.Err), true)
 		if e.host.files.failures.Add(1) > 1 {
@@ -56,6 +60,7 @@ func (e *storeEvents) backgroundError(err error) {
 	_, handled := e.handled.LoadAndDelete(noted)
 	switch err := fmt.Errorf("background work of a store: %w", err); {
 	case errors.Is(err, pebble.ErrCancelledCompaction): // by an ingest or an excise; Pebble repeats it
+	case errors.Is(err, errCompactionRoom): // the store is intact, and Pebble repeats it
 	case !pebble.IsCorruptionError(err):
 		e.host.end(err)
 	case noted == nil:

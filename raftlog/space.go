@@ -1,0 +1,159 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/chans"
+)
+
+// A deletion frees space only when a flush has written it and a compaction has merged it with the old rows. Pebble starts
+// both for new writes, and a cluster with full disks refuses those. A compaction also needs space before it frees any.
+// So the node keeps space for the next one, lets none take the last of the disk, and starts them itself when it is short.
+
+const (
+	// freeingPause is the time between two passes that free space.
+	freeingPause = 15 * time.Second
+	// sliceBytes is about how much of the state store such a pass compacts at a time.
+	sliceBytes = 16 << 20
+	// noRoomPause is how long a store starts no compaction after one had no room.
+	noRoomPause = 5 * time.Second
+	// roomCheckBytes is how much a compaction writes between two looks at the disk.
+	roomCheckBytes = 1 << 20
+)
+
+// errCompactionRoom ends a compaction. Pebble deletes what that has written, and keeps the old tables.
+var errCompactionRoom = errors.New("the disk has no room for a compaction")
+
+// FitDisk lowers the sizes of the stores for a small disk, because they take a multiple of these besides the data.
+func (c *Config) FitDisk(diskBytes uint64) {
+	usual, part := c.filled(), max(int64(diskBytes/256), 1<<20)
+	c.MemTableBytes, c.TrailingLogBytes = min(usual.MemTableBytes, part), min(usual.TrailingLogBytes, part)
+	c.SnapshotLogBytes = min(usual.SnapshotLogBytes, 4*part)
+}
+
+// SpaceNeeded returns about how much free space the stores need for what they have already accepted: for their next
+// flushes, and for the compaction of those.
+func (h *Host) SpaceNeeded() (need uint64) {
+	h.whileOpen(func() {
+		log, state := h.StoreMetrics()
+		merged := state.Levels[0].TablesSize
+		for _, level := range state.Levels[1:] {
+			if level.TablesSize > 0 {
+				merged += min(level.TablesSize, h.cfg.baseLevelBytes())
+				break
+			}
+		}
+		need = log.MemTable.Size + state.MemTable.Size + uint64(max(merged-state.Compact.InProgressBytes, 0))
+	})
+	return need
+}
+
+// FreeSpace makes the host free the space of deleted data soon. Call it again and again while space is short.
+func (h *Host) FreeSpace() { chans.Signal(h.short) }
+
+// keepFreeingSpace answers FreeSpace until the host closes.
+func (h *Host) keepFreeingSpace() {
+	for {
+		select {
+		case <-h.open.Done():
+			return
+		case <-h.short:
+		}
+		if err := h.freeSpace(); err != nil && !h.ended() {
+			h.cfg.Logger.Warn("could not free the disk space of deleted data", "error", err)
+		}
+		chans.Sleep(h.open, freeingPause)
+	}
+}
+
+// freeSpace cuts the logs, and compacts the state store in slices. Unlike [Host.Compact], it needs little space, keeps
+// the log that followers usually get, and writes nothing again that is already in the last level.
+func (h *Host) freeSpace() (failed error) {
+	// Each step flushes. That must not fill level 0 while compactions have no room.
+	mayFlush := func() bool { return !h.ended() && !isLevel0Above(h.state, h.storeOptions(), 50) }
+	if !mayFlush() {
+		return nil
+	}
+	h.freeing.Store(true)
+	defer h.freeing.Store(false)
+	for _, g := range h.running() {
+		if g.log.sinceSnapshot() > h.cfg.TrailingLogBytes {
+			failed = errors.Join(failed, g.snapshot())
+		}
+		failed = errors.Join(failed, g.truncate())
+	}
+	if err := h.flusher.flush(); err != nil || len(h.DamagedFiles()) > 0 { // a compaction might wait behind one that fails
+		return errors.Join(failed, err)
+	}
+	bounds, err := sliceBounds(h.state)
+	if err != nil {
+		return errors.Join(failed, err)
+	}
+	defer h.compactions.Hurry()()
+	for i := 1; i < len(bounds) && mayFlush(); i++ {
+		err = h.state.Compact(h.open, bounds[i-1], bounds[i], false)
+		if err != nil && failed == nil { // another slice may need less room, and make more
+			failed = fmt.Errorf("compact the state store: %w", err)
+		}
+	}
+	return failed
+}
+
+// sliceBounds returns keys that divide a store into slices of about sliceBytes. The first and the last enclose all rows.
+func sliceBounds(db *pebble.DB) ([][]byte, error) {
+	levels, err := db.SSTables()
+	if err != nil {
+		return nil, fmt.Errorf("list the tables of a store: %w", err)
+	}
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Smallest.UserKey, b.Smallest.UserKey) })
+	bounds, size, last := [][]byte{{}}, uint64(0), []byte{}
+	for _, t := range tables {
+		if size >= sliceBytes && !bytes.Equal(t.Smallest.UserKey, bounds[len(bounds)-1]) {
+			bounds, size = append(bounds, t.Smallest.UserKey), 0
+		}
+		if size += t.Size; bytes.Compare(t.Largest.UserKey, last) > 0 {
+			last = t.Largest.UserKey
+		}
+	}
+	return append(bounds, append(slices.Clip(last), 0)), nil
+}
+
+// isLevel0Above reports whether a store has so many percent of the overlapping tables at which it blocks all writes.
+func isLevel0Above(db *pebble.DB, o *pebble.Options, percent int) bool {
+	return int(db.Metrics().Levels[0].Sublevels) >= o.L0StopWritesThreshold*percent/100
+}
+
+// isAboutToStall reports whether a store will block all writes soon, unless a compaction succeeds.
+func (h *Host) isAboutToStall() bool {
+	return isLevel0Above(h.state, h.storeOptions(), 75) || isLevel0Above(h.log.db, h.logStoreOptions(), 75)
+}
+
+// compactionFile is a table that a compaction writes. It leaves the last of the disk to the logs and to flushes, whose
+// failure ends the node.
+type compactionFile struct {
+	*diskFile
+	unchecked int // bytes since the last look at the disk
+}
+
+// Write implements [vfs.File].
+func (f *compactionFile) Write(p []byte) (int, error) {
+	if f.unchecked += len(p); f.unchecked >= roomCheckBytes {
+		f.unchecked = 0
+		// If the space is unknown, the write says whether there is some.
+		if disk, err := f.fs.GetDiskUsage(f.fs.PathDir(f.name)); err == nil && disk.AvailBytes < lastBytesOf(disk) {
+			return 0, errCompactionRoom
+		}
+	}
+	return f.diskFile.Write(p)
+}
+
+// lastBytesOf returns how much of a disk no compaction takes.
+func lastBytesOf(disk vfs.DiskUsage) uint64 { return min(disk.TotalBytes/64, 64<<20) }
