@@ -258,7 +258,7 @@ func jobError(ctx context.Context, err error) error {
 		errors.Is(err, leader.ErrSuspendedAbove):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
-		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), ctx.Err() != nil && err != nil:
+		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), errors.Is(err, leader.ErrNoSpace), ctx.Err() != nil && err != nil:
 		return fmt.Errorf("%w: %w", jobs.ErrAgain, err)
 	}
 	return err

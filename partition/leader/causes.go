@@ -36,7 +36,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	if rec.StartArmed {
 		cs.add(history.Cause{Kind: history.WaitsForTimer, Until: rec.ScheduledStart})
 	}
-	if rec.Ready {
+	if waitsForTurn(rec) {
 		events := "stored events"
 		if rec.Stored == 1 {
 			events = "stored event"

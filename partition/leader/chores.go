@@ -100,7 +100,7 @@ func (l *loop) allChores() []chore {
 		{always, l.answers.due, l.answers.deleteOld},
 		{unlessPaused, l.instances.restedDue, l.instances.retryRested},
 		{whileTurnsBegin.withSpace(), l.workerLines.due, l.workerLines.advance},
-		{whileTurnsBegin.withSpace(), l.episodes.due, l.episodes.startReady},
+		{whileTurnsBegin, l.episodes.due, l.episodes.startReady},
 		{unlessPaused, l.streamWrites.due, l.streamWrites.step},
 		{unlessPaused, l.episodes.reportDue, l.episodes.report},
 	}

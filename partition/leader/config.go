@@ -62,7 +62,7 @@ type Config struct {
 	Programs func(name string) []string
 	// ActivityPrograms is like Programs for an activity. Nil: no new program ends a wait for a repair.
 	ActivityPrograms func(history.Work) []string
-	// Space returns how much the partition may still write. The loop calls it once a second, so it
+	// Space returns how much the partition may still write. The loop calls it ten times a second, so it
 	// must not block. Nil: there is always enough.
 	Space func() Space
 	// Paused reports whether the cluster is paused: then no code runs, no timer fires and nothing is purged. It

@@ -35,7 +35,7 @@
 //   - Why an instance waits: causes.go, retrycauses.go, untaken.go, attempts.go, queuereports.go
 //   - Lists, counts and traces: list.go, lister.go, indexer.go, groups.go, overview.go, hubcounts.go, trends.go, recall.go,
 //     workload.go, workcounts.go, tracer.go
-//   - Instances in memory: instances.go, inbox.go, arrivalorder.go, footprint.go, payloadcache.go, claims.go, memorylines.go,
+//   - Instances in memory: instances.go, inbox.go, arrivalorder.go, backlog.go, footprint.go, payloadcache.go, claims.go, memorylines.go,
 //     outputs.go
 //   - Whose turn is next: runnable.go, readylist.go, turnqueues.go, pace.go, workerlines.go
 //   - Running a turn: episodes.go, replays.go, turns.go, early.go, turnsize.go, untried.go, revivals.go

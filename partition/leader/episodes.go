@@ -84,7 +84,15 @@ type job struct {
 }
 
 // due: an episode starts as soon as there is room.
-func (ep *episodes) due() time.Duration { return dueIf(ep.nextLine() != nil) }
+func (ep *episodes) due() time.Duration {
+	switch {
+	case ep.nextLine() != nil:
+		return atOnce
+	case ep.space.now == NoSpace && ep.instances.runnable.length > 0:
+		return ep.space.next
+	}
+	return never
+}
 
 // nextLine returns the line whose first instance has room now, or nil. Slow jobs take none, up to a
 // limit, and those that hang never do.
@@ -140,6 +148,9 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		return ep.entities.startNext(in, line)
 	case len(in.messages) == 0 && !in.extraTurn:
 		ep.afterQueries(in)
+	case in.onlyDeferred():
+		defer ep.afterQueries(in)
+		return ep.instances.store(in)
 	case in.beforeLocal() && in.unapplied > 0:
 		in.wantsTurn = true // it is queued again when its last turn is applied
 	case ep.workerLines.mustWait(line, in):

@@ -51,9 +51,18 @@ func (l *Limits) excused(r *partition.Record, m history.Untaken) (count, bytes i
 	return 0, 0
 }
 
+// unexcused returns how much of what is untaken in the history counts. It may be negative, because deferred events are
+// excused like those in the history.
+func unexcused(r *partition.Record, buffered, excused int64) int64 {
+	if defersEvents(r, 0) {
+		return buffered - excused
+	}
+	return max(buffered-excused, 0)
+}
+
 // refuseCount returns [ErrFull] if too many messages wait for an instance to get m. inbox counts those of no turn yet.
 func (l *Limits) refuseCount(r *partition.Record, inbox int64, m history.Untaken) error {
-	if excused, _ := l.excused(r, m); max(r.Buffered-excused, 0)+inbox < int64(l.Events) {
+	if excused, _ := l.excused(r, m); unexcused(r, r.Buffered, excused)+inbox < int64(l.Events) {
 		return nil
 	}
 	if m.Update {
@@ -69,7 +78,7 @@ func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error 
 	}
 	_, excused := is.cfg.Limits.excused(in.record, m)
 	limit := int64(is.cfg.Limits.UntakenBytes)
-	full, err := is.inboxExceeds(in, limit-max(in.buffered()-excused, 0)-int64(m.Bytes), limit/16)
+	full, err := is.inboxExceeds(in, limit-unexcused(in.record, in.buffered(), excused)-int64(m.Bytes), limit/16)
 	if err == nil && full {
 		err = fmt.Errorf("%w: at most %d bytes of events and updates may wait for it", ErrFull, limit)
 	}
@@ -77,10 +86,10 @@ func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error 
 }
 
 // isFlooded reports whether an instance has too many bytes of events to get one more from an orchestration. The inbox
-// counts only while the instance takes no turns; otherwise the code may be about to receive them.
+// counts only while no turn takes it; otherwise the code may be about to receive them.
 func (is *instances) isFlooded(in *loadedInstance) (bool, error) {
 	room := int64(is.cfg.Limits.FullBytes) - in.buffered()
-	if room <= 0 || !in.record.IsHeld() && !in.record.StartArmed {
+	if room <= 0 || !in.record.IsHeld() && !in.record.StartArmed && !defersEvents(in.record, 0) {
 		return room <= 0, nil
 	}
 	return is.inboxExceeds(in, room-1, 0)

@@ -235,7 +235,7 @@ func (is *instances) unloadIfIdle(in *loadedInstance) {
 	}
 	is.recount(in)
 	if in.job != nil || in.queued || in.resting || in.fresh || in.unapplied > 0 ||
-		len(in.messages) > 0 || len(in.queries) > 0 || len(in.attempts) > 0 || in.entity.busy(in.record) {
+		in.needsMessages() || len(in.queries) > 0 || len(in.attempts) > 0 || in.entity.busy(in.record) {
 		return
 	}
 	if in.record == nil || in.entity == nil && in.record.Status.Ended() { // hardly anybody asks for it again

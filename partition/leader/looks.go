@@ -175,7 +175,10 @@ func (m *message) isTimer() bool { return m.Event.Body.Kind() == history.KindTim
 // events, it first moves these to the front.
 func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note) {
 	if in.record.Look == "" || !in.paused() {
-		n = in.limitMessages(portion(in.messages))
+		if in.overtakeDeferred() {
+			return 1, note
+		}
+		n = in.limitMessages(portion(in.withinReach()))
 		if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
 			n = max(i, 1)
 		}

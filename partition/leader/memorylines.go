@@ -129,7 +129,7 @@ func (g memoryGrant) handle(l *loop) error {
 		ml.granted.give() // unless a job has taken it
 		ml.granted = need{}
 	}()
-	if ml.space.now == NoSpace || ml.holdsTurns() {
+	if ml.spaceFor(in.ref.Hub).now == NoSpace || ml.holdsTurns() {
 		ml.instances.queue(in)
 		return nil
 	}

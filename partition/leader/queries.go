@@ -221,7 +221,7 @@ func (ep *episodes) finishQueries(in *loadedInstance, j *job) error {
 
 // afterQueries queues an instance again if there is more to do.
 func (ep *episodes) afterQueries(in *loadedInstance) {
-	if len(in.messages) > 0 && !in.record.IsHeld() {
+	if in.needsMessages() && !in.record.IsHeld() {
 		in.wantsTurn = true
 	}
 	if in.wantsTurn || len(in.queries) > 0 {

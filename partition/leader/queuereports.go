@@ -112,7 +112,7 @@ func (rd *readers) addQueue(cs *causes, rec *partition.Record) {
 		r.turns, code = (*all)[queueName{hub: cs.addr.Hub}].turns, reason.WorkersFull
 	}
 	queued := history.Cause{Kind: history.WaitsForTurn, State: history.TurnQueued, Code: string(code)}
-	if rec.Ready && r.turns != "" {
+	if waitsForTurn(rec) && r.turns != "" {
 		cs.all = slices.DeleteFunc(cs.all, func(c history.Cause) bool { return c.Kind == history.WaitsForTurn })
 		queued.Reason = r.turns
 		cs.add(queued)

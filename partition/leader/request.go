@@ -164,7 +164,7 @@ func (q *request) handle(l *loop) error {
 	if q.orStart != nil && (in.record == nil || in.record.Status.Ended()) {
 		return q.orStart.do(l, q, in, last)
 	}
-	if err := l.space.refuse(q.command, in.record != nil); err != nil {
+	if err := l.spaceFor(in.ref.Hub).refuse(q.command, in.record != nil); err != nil {
 		q.done <- outcome{err: err}
 		return nil
 	}

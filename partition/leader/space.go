@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // Space says how much a partition may still write, because of the disks of its replicas.
@@ -15,9 +17,9 @@ const (
 	// LittleSpace: clients can create no new instances and entities. What exists goes on, so that
 	// it can end.
 	LittleSpace
-	// NoSpace: nothing runs until there is more space. Clients can read everything, and cancel and
-	// terminate. Results of activities and messages of other instances are stored, because the work
-	// for them is done.
+	// NoSpace: nothing runs until there is more space. Clients can read everything, and cancel,
+	// terminate and purge, also with jobs. Results of activities and messages of other instances are stored,
+	// because the work for them is done.
 	NoSpace
 )
 
@@ -25,7 +27,7 @@ const (
 var ErrNoSpace = errors.New("too little space on the disks of the cluster")
 
 // spacePause is how often the loop looks for space.
-const spacePause = time.Second
+const spacePause = 100 * time.Millisecond
 
 // space is the space of the partition when the loop last looked.
 type space struct {
@@ -38,6 +40,15 @@ func (b *base) lookForSpace() {
 	if b.cfg.Space != nil && b.uptime >= b.space.next {
 		b.space = space{b.cfg.Space(), b.uptime + spacePause}
 	}
+}
+
+// spaceFor returns the space for the instances of a task hub. Jobs always have enough: they write little, operators make
+// space with them, and each of their changes is a request that may be refused.
+func (b *base) spaceFor(hub history.TaskHub) space {
+	if hub == jobsHub {
+		return space{}
+	}
+	return b.space
 }
 
 // whileSpace delays a chore until there is space.

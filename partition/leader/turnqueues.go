@@ -164,7 +164,7 @@ func (tq *turnQueues) add(line *turnLine, in *loadedInstance) {
 func (tq *turnQueues) next(occupied int) *turnLine {
 	for _, h := range tq.waiting {
 		for _, q := range h.waiting {
-			if occupied >= tq.placesFor(q) {
+			if occupied >= tq.placesFor(q) || tq.spaceFor(q.queueName.hub).now == NoSpace {
 				continue
 			}
 			if q.startsNext() && tq.pace.allows(q, startWork) {
