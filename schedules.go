@@ -14,11 +14,11 @@ import (
 //	reprise.Schedule(registry, "nightly", Report, ReportInput{Region: "eu"},
 //		reprise.Cron("0 2 * * *"), reprise.InZone("Europe/Berlin"))
 //
-// A node creates it when it starts, if there is no schedule with that name. If there is one, it stays as it
-// is, and the node logs how to replace it. [Registry.Err] returns what is wrong with a schedule.
+// A node creates it when it starts, and so does a Go worker with the role operate. The schedule then follows the newest
+// release that runs and is no canary, unless an operator replaces it. So declare the same at each start: no
+// [time.Now] in its input or its times. [Registry.Err] returns what is wrong with a schedule.
 //
-// A node of package reprisetest creates it, too, and so does a Go worker with the role operate. A schedule that you
-// delete returns when the next of them starts, so remove the declaration first.
+// A schedule that you delete returns when the next program starts, so remove the declaration first.
 func Schedule[In, Out any](r *Registry, name string, d Orchestrator[In, Out], in In, opts ...ScheduleOption) {
 	input, err := EncodePayload(r.codec, fmt.Sprintf("input of orchestration %q", d.Name()), in)
 	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Orchestration: d.Name(), Version: d.VersionName(), Input: input}}, err, opts)
@@ -41,20 +41,21 @@ func Cron(expression string) ScheduleOption {
 	return func(s *schedule.Spec) { s.Cron = expression }
 }
 
-// Every sets an interval of whole seconds, counted from 1970-01-01 00:00 UTC.
+// Every sets an interval of whole seconds. It counts from [schedule.Spec].From, or else from 1970-01-01 00:00.
+// Whole days follow the clocks of [InZone].
 func Every(d time.Duration) ScheduleOption {
 	return func(s *schedule.Spec) { s.Every = schedule.Duration(d) }
 }
 
-// InZone sets the time zone of [Cron], such as Europe/Berlin. The default is UTC.
+// InZone sets the time zone of [Cron] and [Every], such as Europe/Berlin. The default is UTC.
 func InZone(name string) ScheduleOption { return func(s *schedule.Spec) { s.Zone = name } }
 
-// IfRunning says what happens when a time comes and the run before has not ended. The default is
-// [schedule.Skip].
+// IfRunning says what happens when a time comes and the run before has not ended. By default the time
+// waits if an [InputTemplate] names it, and is skipped otherwise.
 func IfRunning(o schedule.Overlap) ScheduleOption { return func(s *schedule.Spec) { s.Overlap = o } }
 
-// IfMissed says what happens to times that passed during an outage or a pause. The default is
-// [schedule.RunLatest].
+// IfMissed says what happens to times that passed during an outage or a pause. By default the latest one runs.
+// If an [InputTemplate] names the time, all times of an outage run.
 func IfMissed(m schedule.Missed) ScheduleOption { return func(s *schedule.Spec) { s.Missed = m } }
 
 // InputTemplate makes the input of each run from its scheduled time; see [schedule.Target.InputAt]. It

@@ -110,10 +110,27 @@ func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 }
 
 // Replace gives a schedule new settings, which apply to later times. It keeps its runs, and stays paused if
-// it is paused. If there is no schedule with the name, Replace creates one.
+// it is paused. If there is no schedule with the name, Replace creates one. A schedule that code declares then
+// stops following that code; see [Schedules.Reset].
 func (s *Schedules) Replace(ctx context.Context, spec schedule.Spec) error {
 	_, err := ask(ctx, s.client, s.changes("replace", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ReplaceSchedule,
 		&reprisev1.ReplaceScheduleRequest{Spec: wire.FromScheduleSpec(spec)})
+	return err
+}
+
+// Declare is what a worker does with a [reprise.Schedule] of its release. It reports whether that has created or changed
+// the schedule.
+func (s *Schedules) Declare(ctx context.Context, spec schedule.Spec, release string) (changed bool, err error) {
+	m, err := ask(ctx, s.client, s.changes("declare", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.DeclareSchedule,
+		&reprisev1.DeclareScheduleRequest{Spec: wire.FromScheduleSpec(spec), Release: release})
+	return m.GetChanged(), err
+}
+
+// Reset gives up what [Schedules.Replace] has changed in a schedule that code declares. A program that runs then gives it
+// the declared settings, usually within 30 seconds. The error is [ErrInvalid] if no code has declared it.
+func (s *Schedules) Reset(ctx context.Context, name string) error {
+	_, err := ask(ctx, s.client, s.changes("reset", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ResetSchedule,
+		&reprisev1.ResetScheduleRequest{Name: name})
 	return err
 }
 

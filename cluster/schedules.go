@@ -60,9 +60,22 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 		return schedule.Answer{Request: c.Request}, n.confirmDelete(ctx, signal)
 	}
 	exists := err == nil
-	if creates := c.Action == schedule.Create || c.Action == schedule.Replace; !exists && !(creates && errors.Is(err, leader.ErrNotFound)) {
+	if !exists && !(c.Action.Creates() && errors.Is(err, leader.ErrNotFound)) {
 		return schedule.Answer{}, err
 	}
+	if c.Action == schedule.Reset && n.layouts.Current().FormatLevel < schedule.Level {
+		return schedule.Answer{}, fmt.Errorf("%w before a schedule can follow its code", ErrNeedsUpgrade)
+	}
+	if c.Action == schedule.Declare {
+		return n.declareSchedule(ctx, signal, s, c)
+	}
+	return n.sendToSchedule(ctx, signal, s, c)
+}
+
+// sendToSchedule sends a command, and waits for its answer. s is the schedule so far.
+func (n *Node) sendToSchedule(ctx context.Context, signal leader.SignalRequest, s *schedule.State, c schedule.Command) (_ schedule.Answer, err error) {
+	name, _ := schedule.NameOf(signal.Entity.ID)
+	exists := s.Exists()
 	if c.Spec, err = admitSpec(c, s); err != nil {
 		return schedule.Answer{}, err
 	}
@@ -100,7 +113,7 @@ func checkCommand(name string, c schedule.Command) error {
 
 // admitSpec returns the spec of a command in a form that all nodes read alike. stored is the schedule so far.
 func admitSpec(c schedule.Command, stored *schedule.State) (*schedule.Spec, error) {
-	if c.Action != schedule.Create && c.Action != schedule.Replace {
+	if !c.Action.Creates() {
 		return c.Spec, nil
 	}
 	spec := *c.Spec
@@ -142,7 +155,7 @@ func (n *Node) awaitAnswer(ctx context.Context, entity leader.InstanceRef, befor
 			return schedule.Answer{}, err
 		case (gone || e.Backlog == 0) && c.Action == schedule.Delete:
 			return schedule.Answer{Request: c.Request}, nil
-		case gone && c.Action != schedule.Create && c.Action != schedule.Replace:
+		case gone && !c.Action.Creates():
 			return schedule.Answer{}, errNoSchedule
 		case e.Backlog == 0: // the command has run, and its answer is gone
 			return schedule.Answer{}, leader.ErrRequestExpired

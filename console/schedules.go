@@ -68,8 +68,15 @@ func (t timetable) zone() *time.Location {
 
 // Missed says what happens with missed times.
 func (t timetable) Missed() string {
+	if t.Spec.AfterOutage() == t.Spec.AfterPause() {
+		return t.missed(t.Spec.AfterPause())
+	}
+	return "after an outage " + t.missed(t.Spec.AfterOutage()) + "; after a pause " + t.missed(t.Spec.AfterPause())
+}
+
+func (t timetable) missed(policy schedule.Missed) string {
 	text := "the latest one runs"
-	switch t.Spec.Missed {
+	switch policy {
 	case schedule.RunAll:
 		text = "all run, one after the other"
 	case schedule.RunNone:
@@ -83,6 +90,9 @@ func (t timetable) Missed() string {
 
 // Overlap says what happens with a time while the run before still runs.
 func (t timetable) Overlap() string {
+	if t.Spec.RunsInOrder() {
+		return "all times wait, in order"
+	}
 	return cmp.Or(map[schedule.Overlap]string{
 		schedule.Queue: "the new run waits", schedule.Allow: "both run", schedule.Cancel: "the old run is canceled",
 	}[t.Spec.Overlap], "the new run is skipped")
@@ -101,23 +111,30 @@ func planSchedule(ctx context.Context, v *visit) (*plan, error) {
 			p.Refusal = fmt.Sprintf("The schedule is %s.", t.Status)
 		}
 		p.Fields = []field{reasonField}
-		p.Consequences = []string{"Starts nothing until you resume it. What runs, runs on.", "Of the times that it misses, " + t.Missed() + "."}
+		p.Consequences = []string{"Starts nothing until you resume it. What runs, runs on.", "Of the times that it misses, " + t.missed(t.Spec.AfterPause()) + "."}
 		p.do = func() (string, error) { return p.Back, all.Pause(ctx, name, v.Get("reason")) }
 	case "resume":
 		if t.Status != schedule.Paused {
 			p.Refusal = "The schedule is not paused."
 		}
-		p.Consequences = []string{"Runs at its times again.", "Of the times that it has missed, " + t.Missed() + "."}
+		p.Consequences = []string{"Runs at its times again.", "Of the times that it has missed, " + t.missed(t.Spec.AfterPause()) + "."}
 		p.do = func() (string, error) { return p.Back, all.Resume(ctx, name) }
 	case "trigger":
 		p.Consequences = []string{sentence(t.Does() + " once, now")}
 		if len(t.Running) > 0 {
+			t.Spec.Overlap = cmp.Or(t.Spec.Overlap, schedule.Skip) // only scheduled times wait in order
 			p.Consequences = append(p.Consequences, fmt.Sprintf("But %s has not ended, so %s.", t.Running[0].Instance, t.Overlap()))
 		}
 		p.do = func() (string, error) {
 			_, err := all.Trigger(ctx, name)
 			return p.Back, err
 		}
+	case "reset":
+		if !t.Declared.HeldByOperator() {
+			p.Refusal = "No change of an operator keeps the schedule from following its code."
+		}
+		p.Consequences = []string{"Loses the settings that an operator gave it.", "Gets those that its code declares, from a program that runs."}
+		p.do = func() (string, error) { return p.Back, all.Reset(ctx, name) }
 	case "backfill":
 		err = t.planBackfill(ctx, v, p)
 	default:

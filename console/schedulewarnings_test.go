@@ -15,3 +15,15 @@ func TestScheduleShowsWarnings(t *testing.T) {
 		s.expect(s.ask("schedule?hub=shop&name=n", nil), http.StatusOK, `write "0 0 4 * * sun#1"`)
 	})
 }
+
+func TestScheduleThatDiffersFromItsCode(t *testing.T) {
+	withSite(t, func(s *site) {
+		spec := schedule.Spec{Name: "n", Cron: "@daily", Target: schedule.Target{Orchestration: order.Name()}}
+		s.must(s.client.Schedules().Create(s.t.Context(), spec))
+		spec.Cron = "@weekly"
+		_, err := s.client.Schedules().Declare(s.t.Context(), spec, "v2")
+		s.must(err)
+		s.expect(s.ask("schedule?hub=shop&name=n", nil), http.StatusOK, "Reset to the code")
+		s.expect(s.ask("act?hub=shop&schedule=n&action=reset", nil), http.StatusOK, "Loses the settings")
+	})
+}

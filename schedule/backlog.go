@@ -99,7 +99,7 @@ func (st *step) calendarOf(w stretch) (*Calendar, error) {
 	if w.Times == nil {
 		return st.calendar, nil
 	}
-	calendar, err := st.NewCalendar(w.Times.asRelease03())
+	calendar, err := st.NewCalendar(w.Times.asRelease03().stored())
 	if err != nil {
 		return nil, fmt.Errorf("read the times from before the schedule was replaced: %w", err)
 	}

@@ -22,7 +22,8 @@ type Calendar struct {
 	zone        *time.Location
 	jitter      time.Duration
 	from, until time.Time
-	misread     bool // release 0.3 finds other times in the expression
+	first       time.Time // of an interval, if the clocks have shown that time before; otherwise zero
+	misread     bool      // release 0.3 finds other times in the expression
 }
 
 // times are the times of a schedule without its bounds.
@@ -46,12 +47,15 @@ func NewCalendar(s *Spec) (*Calendar, error) {
 		c.times, err = newClock(s.Cron, zone)
 		c.misread = cron.Misread(s.Cron)
 	case s.Every != 0:
-		c.times, err = newInterval(time.Duration(s.Every))
+		c.times, err = newInterval(s, zone)
 	default:
 		return nil, errors.New(`cron: the schedule has no times; set cron, such as "0 2 * * *" for 02:00 each day, or every, such as "15m"`)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if s.Every != 0 && c.localClock() != nil && c.from.After(epoch) && c.times.next(c.from.Add(-1)).Sub(c.from) > day/2 {
+		c.first = wholeSecond(c.from)
 	}
 	return c, nil
 }
@@ -76,6 +80,9 @@ func (c *Calendar) Next(after time.Time) time.Time {
 		after = epoch.Add(-1)
 	}
 	next := c.times.next(after)
+	if after.Before(c.first) {
+		next = c.first
+	}
 	if next.IsZero() || !c.until.IsZero() && !next.Before(c.until) {
 		return time.Time{}
 	}
@@ -97,29 +104,10 @@ func (c *Calendar) Delay(at time.Time) time.Duration {
 	return time.Duration(hash % uint64(below)).Truncate(time.Second)
 }
 
-// epoch is when intervals begin. No schedule has an earlier time.
-var epoch = time.Unix(0, 0).UTC()
-
-// interval is a number of seconds.
-type interval int64
-
-func newInterval(every time.Duration) (interval, error) {
-	if every < time.Second || every%time.Second != 0 {
-		return 0, fmt.Errorf(`every: an interval of %v is not possible; use whole seconds, such as "90s" or "15m"`, every)
-	}
-	return interval(every / time.Second), nil
-}
-
-func (i interval) next(after time.Time) time.Time {
-	if after.Before(epoch) {
-		return epoch
-	}
-	return time.Unix((after.Unix()/int64(i)+1)*int64(i), 0)
-}
-
-// clock is a cron expression in a time zone.
+// clock is a cron expression, or an interval of whole days, in a time zone.
 type clock struct {
-	cron *cron.Expression
+	// shown returns the next time that the clocks show. Both times are what they show, as a time in UTC.
+	shown func(after time.Time) time.Time
 	// everyHour says that the expression names no hours. Such a schedule runs whenever the clocks of the zone
 	// show a matching time. With hours, each matching time of a day happens once; see [clock.next].
 	everyHour bool
@@ -131,7 +119,7 @@ func newClock(text string, zone *time.Location) (*clock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cron: %w", err)
 	}
-	return &clock{cron: expression, everyHour: expression.EveryHour(), zone: zone}, nil
+	return &clock{shown: expression.Next, everyHour: expression.EveryHour(), zone: zone}, nil
 }
 
 // next looks for times in one period after the other. In a period, the clocks of the zone have the same
@@ -147,7 +135,7 @@ func (c *clock) next(after time.Time) time.Time {
 		from = c.reached(after)
 	}
 	for {
-		shown := c.cron.Next(from)
+		shown := c.shown(from)
 		if shown.IsZero() {
 			return time.Time{}
 		}

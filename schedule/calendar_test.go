@@ -145,7 +145,7 @@ func TestBounds(t *testing.T) {
 		}
 		want := []time.Time{day(3, 12), day(4, 12)}
 		if s.Every > 0 {
-			want = []time.Time{day(4, 0), day(5, 0)}
+			want = []time.Time{day(3, 1), day(4, 1)}
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%+v: %v, want %v", s, got, want)
@@ -161,8 +161,8 @@ func TestIntervals(t *testing.T) {
 	}{
 		{time.Second, "2026-05-03T10:07:31Z"},
 		{15 * time.Minute, "2026-05-03T10:15:00Z"},
-		{24 * time.Hour, "2026-05-04T00:00:00Z"},
-		{7 * 24 * time.Hour, "2026-05-07T00:00:00Z"}, // 1970-01-01 was a Thursday
+		{24 * time.Hour, "2026-05-03T22:00:00Z"},
+		{7 * 24 * time.Hour, "2026-05-06T22:00:00Z"}, // 1970-01-01 was a Thursday
 	} {
 		c, err := NewCalendar(&Spec{Every: Duration(test.every), Zone: "Europe/Berlin"})
 		if err != nil {

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,12 +24,14 @@ func (s *State) Change(env Env, name string, c Command) Effects {
 		}
 		return s.rearm(env)
 	}
-	creates := c.Action == Create || c.Action == Replace
 	switch {
-	case creates && !s.Exists():
+	case c.Action.Creates() && !s.Exists():
 		// The numbers of wake-ups begin after those of an earlier schedule with the same name.
 		*s = State{Spec: *c.Spec, Created: env.Now, Changed: env.Now, Decided: env.Now, WakeNumber: env.Now.UnixMilli()}
-		s.Spec.Cron = cron.Portable(s.Spec.Cron)
+		s.Spec.Cron, s.Spec.Origin = cron.Portable(s.Spec.Cron), s.Spec.newOrigin(env)
+		if c.Action == Declare {
+			s.Declared, s.Releases, a.Changed = Declaration{c.Release, Applied}, []string{c.Release}, true
+		}
 		return s.do(env, func(st *step) { st.answer(st.Now, a) })
 	case !s.Exists() || c.Action == Delete:
 		return Effects{}
@@ -47,7 +50,10 @@ func (s *State) Change(env Env, name string, c Command) Effects {
 // Validate reports why no schedule with the name can do what a command asks for.
 func (c *Command) Validate(name string) error {
 	switch c.Action {
-	case Create, Replace:
+	case Create, Replace, Declare:
+		if c.Action == Declare && (c.Release == "" || len(c.Release) > maxTextBytes) {
+			return fmt.Errorf("release: %.40q is no name of 1 to %d bytes", c.Release, maxTextBytes)
+		}
 		if c.Spec == nil {
 			return fmt.Errorf("%s: the schedule has no spec", c.Action)
 		}
@@ -67,7 +73,7 @@ func (c *Command) Validate(name string) error {
 		return nil
 	case Reserve, Unreserve:
 		return history.ValidateOrchestrationID(c.Run.Instance)
-	case Resume, Trigger, Delete:
+	case Resume, Trigger, Delete, Reset:
 		return nil
 	}
 	return fmt.Errorf("%q is nothing that a schedule can do", c.Action)
@@ -86,7 +92,11 @@ func (st *step) change(c Command, a *Answer) {
 	case Create:
 		a.Exists = true
 	case Replace:
-		st.replace(c.Spec)
+		st.override(c.Spec)
+	case Declare:
+		st.declare(c, a)
+	case Reset:
+		st.reset(a)
 	case Pause:
 		if !st.Paused {
 			if st.calendar != nil { // what has come until now is not in the pause
@@ -132,7 +142,11 @@ func (st *step) replace(spec *Spec) {
 	if old.Equal(*spec) {
 		return
 	}
-	calendar, err := st.NewCalendar(spec)
+	spec = new(*spec)
+	if spec.Origin = old.Origin; spec.Every != old.Every || !spec.From.Equal(old.From) || cmp.Or(spec.Zone, "UTC") != cmp.Or(old.Zone, "UTC") {
+		spec.Origin = spec.newOrigin(st.Env)
+	}
+	calendar, err := st.NewCalendar(spec.stored())
 	if err != nil {
 		st.err = fmt.Errorf("read the new times: %w", err)
 		return
@@ -147,7 +161,7 @@ func (st *step) replace(spec *Spec) {
 	if st.Decided.Before(st.Now) {
 		st.Decided = st.Now
 	}
-	times := Spec{Name: old.Name, Cron: old.Cron, Every: old.Every, Zone: old.Zone, From: old.From, Until: old.Until}
+	times := Spec{Name: old.Name, Cron: old.Cron, Every: old.Every, Zone: old.Zone, From: old.From, Until: old.Until, counting: old.counting}
 	changed := Spec{Name: old.Name, Cron: spec.Cron, Every: spec.Every, Zone: spec.Zone, From: spec.From, Until: spec.Until}
 	if !times.Equal(changed) {
 		st.Skipped = slices.DeleteFunc(st.Skipped, isCorrection)

@@ -35,10 +35,14 @@ func (st *step) decide(d decision) {
 	default:
 		missed = st.due(st.Now.Add(-missedAfter-1), false)
 	}
-	if st.Spec.Missed == RunAll && missed.IsZero() && !st.mayOverlap() && st.Spec.Overlap != Cancel {
+	policy := st.Spec.AfterOutage()
+	if d.paused {
+		policy = st.Spec.AfterPause()
+	}
+	runsAll := policy == RunAll
+	if runsAll && missed.IsZero() && !st.mayOverlap() && st.Spec.Overlap != Cancel {
 		missed = st.calendar.last(before, latest.Add(-1)) // if several have come at once, the first must not skip the others
 	}
-	policy := st.Spec.Missed
 	if !d.paused && st.repeats(missed) {
 		policy, missed = RunAll, latest
 	}
@@ -48,7 +52,7 @@ func (st *step) decide(d decision) {
 		st.miss(policy, before, missed, missed.Before(latest), d)
 		before = missed
 	}
-	if st.Spec.Missed != RunAll && (st.Spec.Overlap == "" || st.Spec.Overlap == Skip) && !st.mayOverlap() && len(st.Running) == 0 {
+	if !runsAll && (st.Spec.Overlap == "" || st.Spec.Overlap == Skip) && !st.mayOverlap() && len(st.Running) == 0 && !st.Spec.RunsInOrder() {
 		// Several have come at once, and only one can run.
 		if previous := st.calendar.last(before, latest.Add(-1)); !previous.IsZero() {
 			st.skipTimes(st.calendar, before, previous, "it was late, and a later time runs")
@@ -149,6 +153,8 @@ func (st *step) offer(r Run) {
 	switch {
 	case st.hadAllRuns(): // the schedule has no such time any more
 		st.unclaim(r.Time)
+	case len(st.Running) > 0 && st.Spec.RunsInOrder():
+		st.join(r)
 	case st.missedWait() && st.Spec.Missed != RunAll && !st.mayOverlap() && len(st.Running) > 0 && !st.onlyDelays():
 		st.overlapBacklog(r)
 	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && st.onlyDelays():

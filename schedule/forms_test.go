@@ -20,7 +20,11 @@ type forms struct {
 	State    State
 	Commands []Command
 	WakeUp   WakeUp
-	Level7   struct {
+	Level8   struct {
+		State    State
+		Commands []Command
+	}
+	Level7 struct {
 		State    State
 		Commands []Command
 	}
@@ -62,6 +66,11 @@ func exampleForms() forms {
 	f.Level7.State = State{Spec: Spec{forRelease06: forRelease06{KeepsResult: true}}, Seed: "abc", Completed: again, Edition2: true}
 	f.Level7.State.Completed.Cause = Reopened
 	f.Level7.Commands = []Command{{Request: "8", Action: Reserve, Run: again, After: &again.Instance}, {Request: "9", Action: Unreserve, Run: again}}
+	f.Level8.State = State{
+		Spec: Spec{counting: counting{&origin{32400, true}}}, Declared: Declaration{"v2", Differs}, Releases: []string{"v1", "v2"},
+		Answers: []answered{{at(1), Answer{Request: "10", Changed: true}}},
+	}
+	f.Level8.Commands = []Command{{Request: "10", Action: Declare, Release: "v1", Gone: []string{"v2"}}, {Request: "11", Action: Reset}}
 	return f
 }
 

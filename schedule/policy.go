@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ const (
 	Cancel Overlap = "cancel" // the one before is canceled, and the new one starts when it has ended
 )
 
-// ParseOverlap returns the policy with that name. An empty text stays empty, which means [Skip].
+// ParseOverlap returns the policy with that name. An empty text stays empty, which means the default; see [Spec].
 func ParseOverlap(text string) (Overlap, error) {
 	return parsePolicy("overlap", text, Skip, Queue, Allow, Cancel)
 }
@@ -33,10 +34,26 @@ const (
 	RunNone   Missed = "none"   // none runs
 )
 
-// ParseMissed returns the policy with that name. An empty text stays empty, which means [RunLatest].
+// ParseMissed returns the policy with that name. An empty text stays empty, which means the default; see [Spec].
 func ParseMissed(text string) (Missed, error) {
 	return parsePolicy("missed", text, RunLatest, RunAll, RunNone)
 }
+
+// RunsInOrder reports whether all times wait that come while the run before still runs.
+func (s Spec) RunsInOrder() bool {
+	return s.Overlap == "" && s.Target.Entity == "" && s.Target.NamesTime()
+}
+
+// AfterOutage returns what happens to the times of an outage.
+func (s Spec) AfterOutage() Missed {
+	if s.Missed == "" && s.Target.NamesTime() {
+		return RunAll
+	}
+	return s.AfterPause()
+}
+
+// AfterPause returns what happens to the times of a pause.
+func (s Spec) AfterPause() Missed { return cmp.Or(s.Missed, RunLatest) }
 
 func parsePolicy[P ~string](field, text string, choices ...P) (P, error) {
 	if text == "" || slices.Contains(choices, P(text)) {

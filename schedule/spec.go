@@ -19,9 +19,9 @@ type Spec struct {
 	Description string            `json:"description,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"` // of the schedule, and of the orchestrations that it starts
 
-	// Cron has five fields, or six with seconds. Every is an interval, counted from 1970-01-01 00:00 UTC, so
-	// that 15m means each quarter of an hour. A schedule has one of the two. Nodes store a weekday such as 05 as
-	// 5, and a step such as */60 as 0.
+	// Cron has five fields, or six with seconds. Every is an interval. It counts from From, or else from
+	// 1970-01-01 00:00, so that 15m means each quarter of an hour. Whole days follow the clocks of Zone. A schedule
+	// has one of the two. Nodes store a weekday such as 05 as 5, and a step such as */60 as 0.
 	Cron  string   `json:"cron,omitempty"`
 	Every Duration `json:"every,omitempty"`
 	// Zone is a name such as Europe/Berlin. Empty: UTC.
@@ -36,12 +36,15 @@ type Spec struct {
 
 	Target Target `json:"target"`
 
-	Overlap Overlap `json:"overlap,omitempty"` // empty: [Skip]
-	Missed  Missed  `json:"missed,omitempty"`  // empty: [RunLatest]
+	// Without Overlap and Missed, a schedule whose input names its time runs every time, in order. Only of a pause, it
+	// runs just the latest. Other schedules have [Skip] and [RunLatest].
+	Overlap Overlap `json:"overlap,omitempty"`
+	Missed  Missed  `json:"missed,omitempty"`
 	// TooLate is how late a missed time may be to run at all. 0: any time later.
 	TooLate Duration `json:"tooLate,omitempty"`
 
 	forRelease06
+	counting
 }
 
 // forRelease06 is what a stored spec has besides its settings.
@@ -52,7 +55,7 @@ type forRelease06 struct {
 
 // settings returns the spec without what is only stored.
 func (s Spec) settings() Spec {
-	s.forRelease06 = forRelease06{}
+	s.forRelease06, s.counting = forRelease06{}, counting{}
 	return s
 }
 
@@ -64,7 +67,9 @@ func (s Spec) Equal(other Spec) bool {
 }
 
 func (s Spec) withDefaults() Spec {
-	s.Zone, s.Overlap, s.Missed = cmp.Or(s.Zone, "UTC"), cmp.Or(s.Overlap, Skip), cmp.Or(s.Missed, RunLatest)
+	if s.Zone = cmp.Or(s.Zone, "UTC"); !s.Target.NamesTime() {
+		s.Overlap, s.Missed = cmp.Or(s.Overlap, Skip), cmp.Or(s.Missed, RunLatest)
+	}
 	s.Cron, s.From, s.Until = cron.Portable(s.Cron), s.From.UTC(), s.Until.UTC()
 	return s.settings()
 }

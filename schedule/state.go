@@ -51,6 +51,9 @@ type State struct {
 	// Seed decides the IDs of runs; see ids.go. Completed is for [State.LastCompleted].
 	Seed      string `json:"seed,omitempty"`
 	Completed Run    `json:"completed,omitzero"`
+	// Releases have declared the schedule, the oldest first; see declared.go.
+	Releases []string    `json:"releases,omitempty"`
+	Declared Declaration `json:"declared,omitzero"`
 	// Edition2 is what a node of release 0.6 may have stored. It has no effect here.
 	Edition2 bool `json:"edition2,omitempty"`
 }
@@ -99,7 +102,7 @@ func (s *State) hadAllRuns() bool { return s.Spec.Runs > 0 && s.Counted >= s.Spe
 // clone returns a copy whose changes do not change s.
 func (s *State) clone() *State {
 	c := *s
-	c.Running, c.Backlog = slices.Clone(s.Running), slices.Clone(s.Backlog)
+	c.Running, c.Backlog, c.Releases = slices.Clone(s.Running), slices.Clone(s.Backlog), slices.Clone(s.Releases)
 	c.Recent, c.Skipped, c.Answers = slices.Clone(s.Recent), slices.Clone(s.Skipped), slices.Clone(s.Answers)
 	if s.Queued != nil {
 		queued := *s.Queued

@@ -15,6 +15,7 @@ type Env struct {
 	Random      interface{ IntN(n int) int }   // for the IDs of orchestrations
 	NewCalendar func(*Spec) (*Calendar, error) // [NewCalendar], which may keep what it returns
 	Restored    time.Time                      // when the cluster was restored from a backup of one that went on, or zero
+	OldForms    bool                           // the cluster is below [Level]
 }
 
 // Effects are what a step wants to happen. They must be recorded together with the state.
@@ -81,7 +82,7 @@ func (s *State) doAfter(wakeWas time.Time, env Env, change func(*step)) Effects 
 		st.wakeWas = wakeWas
 	}
 	// A schedule that this node does not understand can still be paused or replaced.
-	if err := st.attempt(func() { st.calendar, st.unknown = env.NewCalendar(&s.Spec) }); err != nil {
+	if err := st.attempt(func() { st.calendar, st.unknown = env.NewCalendar(s.Spec.stored()) }); err != nil {
 		st.unknown = err
 	}
 	err := st.attempt(func() {

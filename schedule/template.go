@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"text/template"
 	"text/template/parse"
 	"time"
@@ -39,6 +41,17 @@ func (t *Target) InputAt(name string, at time.Time, zone *time.Location) (histor
 		return nil, fmt.Errorf("template: for %s, it makes %.200q, which is not JSON; %s", at.Format(time.RFC3339), out.Bytes(), templateExample)
 	}
 	return out.Bytes(), nil
+}
+
+// NamesTime reports whether the input depends on the scheduled time. Then no run does the work of another.
+func (t *Target) NamesTime() bool {
+	if !strings.Contains(t.Template, ".Time") {
+		return false
+	}
+	parsed, err := parseTemplate(t.Template)
+	return err == nil && parsed.Tree != nil && slices.ContainsFunc(parsed.Root.Nodes, func(n parse.Node) bool {
+		return n.Type() != parse.NodeText && strings.Contains(n.String(), ".Time")
+	})
 }
 
 func parseTemplate(text string) (*template.Template, error) {

@@ -29,6 +29,8 @@ type View struct {
 	SkippedCount int64 `json:"skippedCount,omitempty"`
 	// Warnings say why the schedule may run at other times than its author thinks, and what to write instead.
 	Warnings []string `json:"warnings,omitempty"`
+	// Declared says whether the schedule follows the code that declares it.
+	Declared Declaration `json:"declared,omitzero"`
 }
 
 // Start names the code that a schedule needs.
@@ -108,7 +110,7 @@ func (s *State) View(now time.Time) View {
 	v := View{
 		Spec: s.Spec.settings(), Status: Active, Reason: s.Trouble, Created: s.Created, Changed: s.Changed, Next: []time.Time{},
 		Running: append([]Run{}, s.Running...), Recent: reversed(s.Recent), Skipped: slices.DeleteFunc(reversed(s.Skipped), isCorrection),
-		Started: s.Started, Counted: s.Counted, Failed: s.Failed, SkippedCount: s.SkippedCount, Warnings: s.warnings(now),
+		Started: s.Started, Counted: s.Counted, Failed: s.Failed, SkippedCount: s.SkippedCount, Warnings: s.warnings(now), Declared: s.Declared,
 	}
 	for _, w := range s.Backlog {
 		v.Waiting += w.Left
@@ -116,7 +118,7 @@ func (s *State) View(now time.Time) View {
 	if s.Queued != nil {
 		v.Waiting++
 	}
-	calendar, err := NewCalendar(&s.Spec)
+	calendar, err := NewCalendar(s.Spec.stored())
 	if err == nil && !s.hadAllRuns() {
 		v.Next, err = s.next(calendar, now)
 	}
@@ -163,7 +165,7 @@ func (s *State) next(calendar *Calendar, now time.Time) (next []time.Time, err e
 }
 
 func (s *State) warnings(now time.Time) []string {
-	all := s.misreadWarnings(now)
+	all := append(s.misreadWarnings(now), s.intervalWarnings()...)
 	for _, d := range cron.Differences(s.Spec.Cron) {
 		all = append(all, d.String())
 	}

@@ -92,6 +92,9 @@ func newLife(t *testing.T, seed uint64, zone string, ticks []tick) *life {
 	if r.IntN(5) == 0 {
 		l.spec.Target, l.spec.Overlap = Target{Entity: "@e@k", Operation: "op"}, ""
 	}
+	if seed%3 == 0 {
+		l.spec.Target.Template = "{{.Time.Unix}}"
+	}
 	for _, at := range l.chooseTimes(seed, ticks) {
 		if at.Before(l.end) {
 			l.expected = append(l.expected, at.Unix())
@@ -137,7 +140,16 @@ func (l *life) chooseTimes(seed uint64, ticks []tick) []time.Time {
 }
 
 func (l *life) every(d time.Duration, ticks []tick) (times []time.Time) {
-	l.spec.Every = Duration(d)
+	if l.spec.Every = Duration(d); d%day == 0 { // midnight in the zone, on each such day since 1970
+		e := expression{second: set{0: true}, minute: set{0: true}, hour: set{0: true}}
+		for month := range 12 {
+			e.month[1+month] = true
+		}
+		e.dayOfMonth = func(t time.Time) bool {
+			return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC).Sub(epoch)%d == 0
+		}
+		return e.times(ticks)
+	}
 	for _, now := range ticks {
 		if now.at%int64(d/time.Second) == 0 {
 			times = append(times, time.Unix(now.at, 0))

@@ -84,7 +84,7 @@ func (c *clock) momentOf(local time.Time) time.Time {
 		_, end, ahead := c.period(begin)
 		switch at := local.Add(-ahead); {
 		case at.Before(begin): // clocks have skipped it; all such times happen at begin
-			if next := c.cron.Next(local); !next.IsZero() && !next.After(begin.Add(ahead)) {
+			if next := c.shown(local); !next.IsZero() && !next.After(begin.Add(ahead)) {
 				return begin.Add(-time.Second)
 			}
 			return begin

@@ -14,11 +14,6 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// declareSchedules declares the queues of the registry, and creates its schedules that do not exist.
-func (w *Worker) declareSchedules(ctx context.Context) {
-	declared.Create(ctx, w.hub(), w.registry, w.inner.Log())
-}
-
 // onlyDeclares reports whether the environment asks for [Worker.declareOnly].
 func onlyDeclares() (bool, error) {
 	text := os.Getenv("REPRISE_DECLARE_ONLY")
@@ -33,6 +28,7 @@ func onlyDeclares() (bool, error) {
 func (w *Worker) declareOnly(ctx context.Context) error {
 	var refused error
 	hub := w.hub()
+	hub.Ready = nil
 	hub.Reachable = func() bool { return true } // no connection logs why it waits
 	hub.Final = func(err error) bool {
 		hopeless := []error{client.ErrInvalid, client.ErrDenied, client.ErrUnauthenticated, client.ErrTLS, client.ErrClosed}
@@ -42,7 +38,7 @@ func (w *Worker) declareOnly(ctx context.Context) error {
 		}
 		return final
 	}
-	declared.Create(ctx, hub, w.registry, w.inner.Log())
+	declared.New(hub, w.registry, w.inner.Log()).Declare(ctx)
 	if refused != nil {
 		return fmt.Errorf("declare queues and schedules: %w", refused)
 	}
@@ -57,7 +53,7 @@ func (w *Worker) declareOnly(ctx context.Context) error {
 func (w *Worker) hub() declared.Hub {
 	schedules := w.client.UsingCodec(w.registry.Codec()).Schedules() // with its keys, the task hub accepts a raw input
 	return declared.Hub{
-		Name: w.client.TaskHubName(),
+		Release: w.inner.Release(),
 		Get: func(ctx context.Context, name string) (schedule.View, bool, error) {
 			known, err := schedules.Get(ctx, name)
 			if errors.Is(err, client.ErrNotFound) {
@@ -65,13 +61,17 @@ func (w *Worker) hub() declared.Hub {
 			}
 			return known, err == nil, explainDenied(err)
 		},
-		Create: func(ctx context.Context, spec schedule.Spec) (bool, error) {
-			err := schedules.Create(ctx, spec)
-			if errors.Is(err, client.ErrExists) {
-				return false, nil
+		Declare: func(ctx context.Context, spec schedule.Spec) (bool, error) {
+			changed, err := schedules.Declare(ctx, spec, w.inner.Release())
+			if errors.Is(err, client.ErrNotSupported) { // a node of release 0.6
+				err = schedules.Create(ctx, spec)
+				if changed = err == nil; errors.Is(err, client.ErrExists) {
+					err = nil
+				}
 			}
-			return err == nil, explainDenied(err)
+			return changed, explainDenied(err)
 		},
+		Ready:        func() bool { return w.inner.Serving() == nil },
 		DeclareQueue: w.client.Queues().Declare,
 		Final:        func(err error) bool { return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrDenied) },
 		Reachable:    w.inner.Connected,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/declared"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/tether"
@@ -30,6 +31,7 @@ type Worker struct {
 	client   *client.Client
 	registry *reprise.Registry
 	inner    *goworker.Worker
+	declared *declared.Program
 	started  atomic.Bool
 }
 
@@ -48,6 +50,7 @@ func New(c *client.Client, registry *reprise.Registry, opts ...Option) (*Worker,
 	cfg.Registry = withClient(registry, c)
 	cfg.Memory = goworker.Budget(memory.OfNode(context.Background(), cfg.memoryBytes))
 	w.inner = goworker.New(cfg.Config)
+	w.declared = declared.New(w.hub(), registry, w.inner.Log())
 	return w, nil
 }
 
@@ -114,7 +117,7 @@ func (w *Worker) connect(ctx context.Context, serve func(tether.Stream) error) e
 	tasks.Go(func() {
 		select {
 		case <-accepted:
-			w.declareSchedules(ctx)
+			w.declared.Follow(ctx)
 		case <-ctx.Done():
 		}
 	})

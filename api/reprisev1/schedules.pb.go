@@ -35,7 +35,7 @@ type ScheduleSpec struct {
 	Tags map[string]string `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// cron has five fields, or six with seconds first. A schedule has either cron or every.
 	Cron string `protobuf:"bytes,4,opt,name=cron,proto3" json:"cron,omitempty"`
-	// every is an interval, counted from 1970-01-01 00:00 UTC.
+	// every is an interval, counted from "from", or else from 1970-01-01 00:00. Whole days follow the zone.
 	Every *durationpb.Duration `protobuf:"bytes,5,opt,name=every,proto3" json:"every,omitempty"`
 	// zone is a name such as Europe/Berlin. Empty: UTC.
 	Zone string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
@@ -47,9 +47,11 @@ type ScheduleSpec struct {
 	// runs ends the schedule after so many runs. 0: never.
 	Runs   int64           `protobuf:"varint,10,opt,name=runs,proto3" json:"runs,omitempty"`
 	Target *ScheduleTarget `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"`
-	// overlap is for a time that comes while the run before still runs: skip, queue, allow or cancel. Empty: skip.
+	// overlap is for a time that comes while the run before still runs: skip, queue, allow or cancel.
+	// Empty: all times wait if the template names the time, otherwise skip.
 	Overlap string `protobuf:"bytes,12,opt,name=overlap,proto3" json:"overlap,omitempty"`
-	// missed is for times that passed during an outage or a pause: latest, all or none. Empty: latest.
+	// missed is for times that passed during an outage or a pause: latest, all or none.
+	// Empty: latest, but all for an outage if the template names the time.
 	Missed string `protobuf:"bytes,13,opt,name=missed,proto3" json:"missed,omitempty"`
 	// too_late is how late a missed time may run. Not set: any time later.
 	TooLate       *durationpb.Duration `protobuf:"bytes,14,opt,name=too_late,json=tooLate,proto3" json:"too_late,omitempty"`
@@ -297,9 +299,13 @@ type Schedule struct {
 	// counted is how many runs count for spec.runs: all but triggers and backfills.
 	Counted int64 `protobuf:"varint,14,opt,name=counted,proto3" json:"counted,omitempty"`
 	// warnings say why the schedule may run at other times than its author thinks. They are for people.
-	Warnings      []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// declared_by is the release whose declaration counts. declared_status is applied, overridden, differs or resetting.
+	// Both are empty if no code has declared the schedule.
+	DeclaredBy     string `protobuf:"bytes,16,opt,name=declared_by,json=declaredBy,proto3" json:"declared_by,omitempty"`
+	DeclaredStatus string `protobuf:"bytes,17,opt,name=declared_status,json=declaredStatus,proto3" json:"declared_status,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Schedule) Reset() {
@@ -435,6 +441,20 @@ func (x *Schedule) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *Schedule) GetDeclaredBy() string {
+	if x != nil {
+		return x.DeclaredBy
+	}
+	return ""
+}
+
+func (x *Schedule) GetDeclaredStatus() string {
+	if x != nil {
+		return x.DeclaredStatus
+	}
+	return ""
 }
 
 // ScheduledRun is an orchestration that a schedule has started, or a signal that it has sent.
@@ -765,6 +785,184 @@ func (*ReplaceScheduleResponse) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{8}
 }
 
+type DeclareScheduleRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Spec  *ScheduleSpec          `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	// release names the release of the code, as a list of workers does.
+	Release       string `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareScheduleRequest) Reset() {
+	*x = DeclareScheduleRequest{}
+	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareScheduleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareScheduleRequest) ProtoMessage() {}
+
+func (x *DeclareScheduleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareScheduleRequest.ProtoReflect.Descriptor instead.
+func (*DeclareScheduleRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeclareScheduleRequest) GetSpec() *ScheduleSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *DeclareScheduleRequest) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+type DeclareScheduleResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// changed: the call has created the schedule, or replaced its settings.
+	Changed       bool `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareScheduleResponse) Reset() {
+	*x = DeclareScheduleResponse{}
+	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareScheduleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareScheduleResponse) ProtoMessage() {}
+
+func (x *DeclareScheduleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareScheduleResponse.ProtoReflect.Descriptor instead.
+func (*DeclareScheduleResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeclareScheduleResponse) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
+type ResetScheduleRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetScheduleRequest) Reset() {
+	*x = ResetScheduleRequest{}
+	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetScheduleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetScheduleRequest) ProtoMessage() {}
+
+func (x *ResetScheduleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetScheduleRequest.ProtoReflect.Descriptor instead.
+func (*ResetScheduleRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ResetScheduleRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type ResetScheduleResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetScheduleResponse) Reset() {
+	*x = ResetScheduleResponse{}
+	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetScheduleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetScheduleResponse) ProtoMessage() {}
+
+func (x *ResetScheduleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetScheduleResponse.ProtoReflect.Descriptor instead.
+func (*ResetScheduleResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{12}
+}
+
 type GetScheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -774,7 +972,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +984,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +997,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{9}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetScheduleRequest) GetName() string {
@@ -820,7 +1018,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +1030,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +1043,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{10}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListSchedulesRequest) GetCursor() string {
@@ -873,7 +1071,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1083,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1096,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{11}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -925,7 +1123,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1135,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1148,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{12}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PauseScheduleRequest) GetName() string {
@@ -975,7 +1173,7 @@ type PauseScheduleResponse struct {
 
 func (x *PauseScheduleResponse) Reset() {
 	*x = PauseScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1185,7 @@ func (x *PauseScheduleResponse) String() string {
 func (*PauseScheduleResponse) ProtoMessage() {}
 
 func (x *PauseScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1198,7 @@ func (x *PauseScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PauseScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{13}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{17}
 }
 
 type ResumeScheduleRequest struct {
@@ -1012,7 +1210,7 @@ type ResumeScheduleRequest struct {
 
 func (x *ResumeScheduleRequest) Reset() {
 	*x = ResumeScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1222,7 @@ func (x *ResumeScheduleRequest) String() string {
 func (*ResumeScheduleRequest) ProtoMessage() {}
 
 func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1235,7 @@ func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{14}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResumeScheduleRequest) GetName() string {
@@ -1055,7 +1253,7 @@ type ResumeScheduleResponse struct {
 
 func (x *ResumeScheduleResponse) Reset() {
 	*x = ResumeScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1265,7 @@ func (x *ResumeScheduleResponse) String() string {
 func (*ResumeScheduleResponse) ProtoMessage() {}
 
 func (x *ResumeScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1278,7 @@ func (x *ResumeScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ResumeScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{15}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{19}
 }
 
 type TriggerScheduleRequest struct {
@@ -1092,7 +1290,7 @@ type TriggerScheduleRequest struct {
 
 func (x *TriggerScheduleRequest) Reset() {
 	*x = TriggerScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1302,7 @@ func (x *TriggerScheduleRequest) String() string {
 func (*TriggerScheduleRequest) ProtoMessage() {}
 
 func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1315,7 @@ func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{16}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TriggerScheduleRequest) GetName() string {
@@ -1137,7 +1335,7 @@ type TriggerScheduleResponse struct {
 
 func (x *TriggerScheduleResponse) Reset() {
 	*x = TriggerScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1347,7 @@ func (x *TriggerScheduleResponse) String() string {
 func (*TriggerScheduleResponse) ProtoMessage() {}
 
 func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1360,7 @@ func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
 func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{17}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TriggerScheduleResponse) GetInstanceId() string {
@@ -1188,7 +1386,7 @@ type BackfillScheduleRequest struct {
 
 func (x *BackfillScheduleRequest) Reset() {
 	*x = BackfillScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1398,7 @@ func (x *BackfillScheduleRequest) String() string {
 func (*BackfillScheduleRequest) ProtoMessage() {}
 
 func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1411,7 @@ func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{18}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BackfillScheduleRequest) GetName() string {
@@ -1261,7 +1459,7 @@ type BackfillScheduleResponse struct {
 
 func (x *BackfillScheduleResponse) Reset() {
 	*x = BackfillScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1471,7 @@ func (x *BackfillScheduleResponse) String() string {
 func (*BackfillScheduleResponse) ProtoMessage() {}
 
 func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1484,7 @@ func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
 func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{19}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BackfillScheduleResponse) GetTimes() int64 {
@@ -1305,7 +1503,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1515,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1528,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{20}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteScheduleRequest) GetName() string {
@@ -1348,7 +1546,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1558,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1571,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{21}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{25}
 }
 
 var File_reprise_v1_schedules_proto protoreflect.FileDescriptor
@@ -1407,7 +1605,7 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06entity\x18\x03 \x01(\tR\x06entity\x12\x1c\n" +
 	"\toperation\x18\x04 \x01(\tR\toperation\x121\n" +
 	"\x05input\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x05input\x12\x1a\n" +
-	"\btemplate\x18\x06 \x01(\tR\btemplate\"\xc4\x04\n" +
+	"\btemplate\x18\x06 \x01(\tR\btemplate\"\x8e\x05\n" +
 	"\bSchedule\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12\x16\n" +
@@ -1424,7 +1622,10 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06failed\x18\f \x01(\x03R\x06failed\x12#\n" +
 	"\rskipped_count\x18\r \x01(\x03R\fskippedCount\x12\x18\n" +
 	"\acounted\x18\x0e \x01(\x03R\acounted\x12\x1a\n" +
-	"\bwarnings\x18\x0f \x03(\tR\bwarnings\"\xa7\x02\n" +
+	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x1f\n" +
+	"\vdeclared_by\x18\x10 \x01(\tR\n" +
+	"declaredBy\x12'\n" +
+	"\x0fdeclared_status\x18\x11 \x01(\tR\x0edeclaredStatus\"\xa7\x02\n" +
 	"\fScheduledRun\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -1444,7 +1645,15 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x16CreateScheduleResponse\"F\n" +
 	"\x16ReplaceScheduleRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\"\x19\n" +
-	"\x17ReplaceScheduleResponse\"(\n" +
+	"\x17ReplaceScheduleResponse\"`\n" +
+	"\x16DeclareScheduleRequest\x12,\n" +
+	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\tR\arelease\"3\n" +
+	"\x17DeclareScheduleResponse\x12\x18\n" +
+	"\achanged\x18\x01 \x01(\bR\achanged\"*\n" +
+	"\x14ResetScheduleRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
+	"\x15ResetScheduleResponse\"(\n" +
 	"\x12GetScheduleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"D\n" +
 	"\x14ListSchedulesRequest\x12\x16\n" +
@@ -1475,10 +1684,12 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x05times\x18\x01 \x01(\x03R\x05times\"+\n" +
 	"\x15DeleteScheduleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
-	"\x16DeleteScheduleResponse2\xa4\x06\n" +
+	"\x16DeleteScheduleResponse2\xd6\a\n" +
 	"\x0fScheduleService\x12W\n" +
 	"\x0eCreateSchedule\x12!.reprise.v1.CreateScheduleRequest\x1a\".reprise.v1.CreateScheduleResponse\x12Z\n" +
-	"\x0fReplaceSchedule\x12\".reprise.v1.ReplaceScheduleRequest\x1a#.reprise.v1.ReplaceScheduleResponse\x12C\n" +
+	"\x0fReplaceSchedule\x12\".reprise.v1.ReplaceScheduleRequest\x1a#.reprise.v1.ReplaceScheduleResponse\x12Z\n" +
+	"\x0fDeclareSchedule\x12\".reprise.v1.DeclareScheduleRequest\x1a#.reprise.v1.DeclareScheduleResponse\x12T\n" +
+	"\rResetSchedule\x12 .reprise.v1.ResetScheduleRequest\x1a!.reprise.v1.ResetScheduleResponse\x12C\n" +
 	"\vGetSchedule\x12\x1e.reprise.v1.GetScheduleRequest\x1a\x14.reprise.v1.Schedule\x12T\n" +
 	"\rListSchedules\x12 .reprise.v1.ListSchedulesRequest\x1a!.reprise.v1.ListSchedulesResponse\x12T\n" +
 	"\rPauseSchedule\x12 .reprise.v1.PauseScheduleRequest\x1a!.reprise.v1.PauseScheduleResponse\x12W\n" +
@@ -1499,7 +1710,7 @@ func file_reprise_v1_schedules_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_schedules_proto_rawDescData
 }
 
-var file_reprise_v1_schedules_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_reprise_v1_schedules_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_reprise_v1_schedules_proto_goTypes = []any{
 	(*ScheduleSpec)(nil),             // 0: reprise.v1.ScheduleSpec
 	(*ScheduleTarget)(nil),           // 1: reprise.v1.ScheduleTarget
@@ -1510,72 +1721,81 @@ var file_reprise_v1_schedules_proto_goTypes = []any{
 	(*CreateScheduleResponse)(nil),   // 6: reprise.v1.CreateScheduleResponse
 	(*ReplaceScheduleRequest)(nil),   // 7: reprise.v1.ReplaceScheduleRequest
 	(*ReplaceScheduleResponse)(nil),  // 8: reprise.v1.ReplaceScheduleResponse
-	(*GetScheduleRequest)(nil),       // 9: reprise.v1.GetScheduleRequest
-	(*ListSchedulesRequest)(nil),     // 10: reprise.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),    // 11: reprise.v1.ListSchedulesResponse
-	(*PauseScheduleRequest)(nil),     // 12: reprise.v1.PauseScheduleRequest
-	(*PauseScheduleResponse)(nil),    // 13: reprise.v1.PauseScheduleResponse
-	(*ResumeScheduleRequest)(nil),    // 14: reprise.v1.ResumeScheduleRequest
-	(*ResumeScheduleResponse)(nil),   // 15: reprise.v1.ResumeScheduleResponse
-	(*TriggerScheduleRequest)(nil),   // 16: reprise.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),  // 17: reprise.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),  // 18: reprise.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil), // 19: reprise.v1.BackfillScheduleResponse
-	(*DeleteScheduleRequest)(nil),    // 20: reprise.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),   // 21: reprise.v1.DeleteScheduleResponse
-	nil,                              // 22: reprise.v1.ScheduleSpec.TagsEntry
-	(*durationpb.Duration)(nil),      // 23: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
-	(*wrapperspb.BytesValue)(nil),    // 25: google.protobuf.BytesValue
+	(*DeclareScheduleRequest)(nil),   // 9: reprise.v1.DeclareScheduleRequest
+	(*DeclareScheduleResponse)(nil),  // 10: reprise.v1.DeclareScheduleResponse
+	(*ResetScheduleRequest)(nil),     // 11: reprise.v1.ResetScheduleRequest
+	(*ResetScheduleResponse)(nil),    // 12: reprise.v1.ResetScheduleResponse
+	(*GetScheduleRequest)(nil),       // 13: reprise.v1.GetScheduleRequest
+	(*ListSchedulesRequest)(nil),     // 14: reprise.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),    // 15: reprise.v1.ListSchedulesResponse
+	(*PauseScheduleRequest)(nil),     // 16: reprise.v1.PauseScheduleRequest
+	(*PauseScheduleResponse)(nil),    // 17: reprise.v1.PauseScheduleResponse
+	(*ResumeScheduleRequest)(nil),    // 18: reprise.v1.ResumeScheduleRequest
+	(*ResumeScheduleResponse)(nil),   // 19: reprise.v1.ResumeScheduleResponse
+	(*TriggerScheduleRequest)(nil),   // 20: reprise.v1.TriggerScheduleRequest
+	(*TriggerScheduleResponse)(nil),  // 21: reprise.v1.TriggerScheduleResponse
+	(*BackfillScheduleRequest)(nil),  // 22: reprise.v1.BackfillScheduleRequest
+	(*BackfillScheduleResponse)(nil), // 23: reprise.v1.BackfillScheduleResponse
+	(*DeleteScheduleRequest)(nil),    // 24: reprise.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),   // 25: reprise.v1.DeleteScheduleResponse
+	nil,                              // 26: reprise.v1.ScheduleSpec.TagsEntry
+	(*durationpb.Duration)(nil),      // 27: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 28: google.protobuf.Timestamp
+	(*wrapperspb.BytesValue)(nil),    // 29: google.protobuf.BytesValue
 }
 var file_reprise_v1_schedules_proto_depIdxs = []int32{
-	22, // 0: reprise.v1.ScheduleSpec.tags:type_name -> reprise.v1.ScheduleSpec.TagsEntry
-	23, // 1: reprise.v1.ScheduleSpec.every:type_name -> google.protobuf.Duration
-	23, // 2: reprise.v1.ScheduleSpec.jitter:type_name -> google.protobuf.Duration
-	24, // 3: reprise.v1.ScheduleSpec.from:type_name -> google.protobuf.Timestamp
-	24, // 4: reprise.v1.ScheduleSpec.until:type_name -> google.protobuf.Timestamp
+	26, // 0: reprise.v1.ScheduleSpec.tags:type_name -> reprise.v1.ScheduleSpec.TagsEntry
+	27, // 1: reprise.v1.ScheduleSpec.every:type_name -> google.protobuf.Duration
+	27, // 2: reprise.v1.ScheduleSpec.jitter:type_name -> google.protobuf.Duration
+	28, // 3: reprise.v1.ScheduleSpec.from:type_name -> google.protobuf.Timestamp
+	28, // 4: reprise.v1.ScheduleSpec.until:type_name -> google.protobuf.Timestamp
 	1,  // 5: reprise.v1.ScheduleSpec.target:type_name -> reprise.v1.ScheduleTarget
-	23, // 6: reprise.v1.ScheduleSpec.too_late:type_name -> google.protobuf.Duration
-	25, // 7: reprise.v1.ScheduleTarget.input:type_name -> google.protobuf.BytesValue
+	27, // 6: reprise.v1.ScheduleSpec.too_late:type_name -> google.protobuf.Duration
+	29, // 7: reprise.v1.ScheduleTarget.input:type_name -> google.protobuf.BytesValue
 	0,  // 8: reprise.v1.Schedule.spec:type_name -> reprise.v1.ScheduleSpec
-	24, // 9: reprise.v1.Schedule.created:type_name -> google.protobuf.Timestamp
-	24, // 10: reprise.v1.Schedule.changed:type_name -> google.protobuf.Timestamp
-	24, // 11: reprise.v1.Schedule.next:type_name -> google.protobuf.Timestamp
+	28, // 9: reprise.v1.Schedule.created:type_name -> google.protobuf.Timestamp
+	28, // 10: reprise.v1.Schedule.changed:type_name -> google.protobuf.Timestamp
+	28, // 11: reprise.v1.Schedule.next:type_name -> google.protobuf.Timestamp
 	3,  // 12: reprise.v1.Schedule.running:type_name -> reprise.v1.ScheduledRun
 	3,  // 13: reprise.v1.Schedule.recent:type_name -> reprise.v1.ScheduledRun
 	4,  // 14: reprise.v1.Schedule.skipped:type_name -> reprise.v1.SkippedTime
-	24, // 15: reprise.v1.ScheduledRun.time:type_name -> google.protobuf.Timestamp
-	24, // 16: reprise.v1.ScheduledRun.began:type_name -> google.protobuf.Timestamp
-	24, // 17: reprise.v1.ScheduledRun.ended:type_name -> google.protobuf.Timestamp
-	24, // 18: reprise.v1.SkippedTime.time:type_name -> google.protobuf.Timestamp
+	28, // 15: reprise.v1.ScheduledRun.time:type_name -> google.protobuf.Timestamp
+	28, // 16: reprise.v1.ScheduledRun.began:type_name -> google.protobuf.Timestamp
+	28, // 17: reprise.v1.ScheduledRun.ended:type_name -> google.protobuf.Timestamp
+	28, // 18: reprise.v1.SkippedTime.time:type_name -> google.protobuf.Timestamp
 	0,  // 19: reprise.v1.CreateScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
 	0,  // 20: reprise.v1.ReplaceScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
-	2,  // 21: reprise.v1.ListSchedulesResponse.schedules:type_name -> reprise.v1.Schedule
-	24, // 22: reprise.v1.BackfillScheduleRequest.from:type_name -> google.protobuf.Timestamp
-	24, // 23: reprise.v1.BackfillScheduleRequest.to:type_name -> google.protobuf.Timestamp
-	5,  // 24: reprise.v1.ScheduleService.CreateSchedule:input_type -> reprise.v1.CreateScheduleRequest
-	7,  // 25: reprise.v1.ScheduleService.ReplaceSchedule:input_type -> reprise.v1.ReplaceScheduleRequest
-	9,  // 26: reprise.v1.ScheduleService.GetSchedule:input_type -> reprise.v1.GetScheduleRequest
-	10, // 27: reprise.v1.ScheduleService.ListSchedules:input_type -> reprise.v1.ListSchedulesRequest
-	12, // 28: reprise.v1.ScheduleService.PauseSchedule:input_type -> reprise.v1.PauseScheduleRequest
-	14, // 29: reprise.v1.ScheduleService.ResumeSchedule:input_type -> reprise.v1.ResumeScheduleRequest
-	16, // 30: reprise.v1.ScheduleService.TriggerSchedule:input_type -> reprise.v1.TriggerScheduleRequest
-	18, // 31: reprise.v1.ScheduleService.BackfillSchedule:input_type -> reprise.v1.BackfillScheduleRequest
-	20, // 32: reprise.v1.ScheduleService.DeleteSchedule:input_type -> reprise.v1.DeleteScheduleRequest
-	6,  // 33: reprise.v1.ScheduleService.CreateSchedule:output_type -> reprise.v1.CreateScheduleResponse
-	8,  // 34: reprise.v1.ScheduleService.ReplaceSchedule:output_type -> reprise.v1.ReplaceScheduleResponse
-	2,  // 35: reprise.v1.ScheduleService.GetSchedule:output_type -> reprise.v1.Schedule
-	11, // 36: reprise.v1.ScheduleService.ListSchedules:output_type -> reprise.v1.ListSchedulesResponse
-	13, // 37: reprise.v1.ScheduleService.PauseSchedule:output_type -> reprise.v1.PauseScheduleResponse
-	15, // 38: reprise.v1.ScheduleService.ResumeSchedule:output_type -> reprise.v1.ResumeScheduleResponse
-	17, // 39: reprise.v1.ScheduleService.TriggerSchedule:output_type -> reprise.v1.TriggerScheduleResponse
-	19, // 40: reprise.v1.ScheduleService.BackfillSchedule:output_type -> reprise.v1.BackfillScheduleResponse
-	21, // 41: reprise.v1.ScheduleService.DeleteSchedule:output_type -> reprise.v1.DeleteScheduleResponse
-	33, // [33:42] is the sub-list for method output_type
-	24, // [24:33] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	0,  // 21: reprise.v1.DeclareScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
+	2,  // 22: reprise.v1.ListSchedulesResponse.schedules:type_name -> reprise.v1.Schedule
+	28, // 23: reprise.v1.BackfillScheduleRequest.from:type_name -> google.protobuf.Timestamp
+	28, // 24: reprise.v1.BackfillScheduleRequest.to:type_name -> google.protobuf.Timestamp
+	5,  // 25: reprise.v1.ScheduleService.CreateSchedule:input_type -> reprise.v1.CreateScheduleRequest
+	7,  // 26: reprise.v1.ScheduleService.ReplaceSchedule:input_type -> reprise.v1.ReplaceScheduleRequest
+	9,  // 27: reprise.v1.ScheduleService.DeclareSchedule:input_type -> reprise.v1.DeclareScheduleRequest
+	11, // 28: reprise.v1.ScheduleService.ResetSchedule:input_type -> reprise.v1.ResetScheduleRequest
+	13, // 29: reprise.v1.ScheduleService.GetSchedule:input_type -> reprise.v1.GetScheduleRequest
+	14, // 30: reprise.v1.ScheduleService.ListSchedules:input_type -> reprise.v1.ListSchedulesRequest
+	16, // 31: reprise.v1.ScheduleService.PauseSchedule:input_type -> reprise.v1.PauseScheduleRequest
+	18, // 32: reprise.v1.ScheduleService.ResumeSchedule:input_type -> reprise.v1.ResumeScheduleRequest
+	20, // 33: reprise.v1.ScheduleService.TriggerSchedule:input_type -> reprise.v1.TriggerScheduleRequest
+	22, // 34: reprise.v1.ScheduleService.BackfillSchedule:input_type -> reprise.v1.BackfillScheduleRequest
+	24, // 35: reprise.v1.ScheduleService.DeleteSchedule:input_type -> reprise.v1.DeleteScheduleRequest
+	6,  // 36: reprise.v1.ScheduleService.CreateSchedule:output_type -> reprise.v1.CreateScheduleResponse
+	8,  // 37: reprise.v1.ScheduleService.ReplaceSchedule:output_type -> reprise.v1.ReplaceScheduleResponse
+	10, // 38: reprise.v1.ScheduleService.DeclareSchedule:output_type -> reprise.v1.DeclareScheduleResponse
+	12, // 39: reprise.v1.ScheduleService.ResetSchedule:output_type -> reprise.v1.ResetScheduleResponse
+	2,  // 40: reprise.v1.ScheduleService.GetSchedule:output_type -> reprise.v1.Schedule
+	15, // 41: reprise.v1.ScheduleService.ListSchedules:output_type -> reprise.v1.ListSchedulesResponse
+	17, // 42: reprise.v1.ScheduleService.PauseSchedule:output_type -> reprise.v1.PauseScheduleResponse
+	19, // 43: reprise.v1.ScheduleService.ResumeSchedule:output_type -> reprise.v1.ResumeScheduleResponse
+	21, // 44: reprise.v1.ScheduleService.TriggerSchedule:output_type -> reprise.v1.TriggerScheduleResponse
+	23, // 45: reprise.v1.ScheduleService.BackfillSchedule:output_type -> reprise.v1.BackfillScheduleResponse
+	25, // 46: reprise.v1.ScheduleService.DeleteSchedule:output_type -> reprise.v1.DeleteScheduleResponse
+	36, // [36:47] is the sub-list for method output_type
+	25, // [25:36] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_schedules_proto_init() }
@@ -1589,7 +1809,7 @@ func file_reprise_v1_schedules_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_schedules_proto_rawDesc), len(file_reprise_v1_schedules_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	ScheduleService_CreateSchedule_FullMethodName   = "/reprise.v1.ScheduleService/CreateSchedule"
 	ScheduleService_ReplaceSchedule_FullMethodName  = "/reprise.v1.ScheduleService/ReplaceSchedule"
+	ScheduleService_DeclareSchedule_FullMethodName  = "/reprise.v1.ScheduleService/DeclareSchedule"
+	ScheduleService_ResetSchedule_FullMethodName    = "/reprise.v1.ScheduleService/ResetSchedule"
 	ScheduleService_GetSchedule_FullMethodName      = "/reprise.v1.ScheduleService/GetSchedule"
 	ScheduleService_ListSchedules_FullMethodName    = "/reprise.v1.ScheduleService/ListSchedules"
 	ScheduleService_PauseSchedule_FullMethodName    = "/reprise.v1.ScheduleService/PauseSchedule"
@@ -44,6 +46,11 @@ type ScheduleServiceClient interface {
 	// ReplaceSchedule gives a schedule new settings, which apply to later times. It keeps its runs, and stays
 	// paused if it is paused. If there is no schedule with the name, it creates one.
 	ReplaceSchedule(ctx context.Context, in *ReplaceScheduleRequest, opts ...grpc.CallOption) (*ReplaceScheduleResponse, error)
+	// DeclareSchedule is for a program that has the schedule in its code. It creates the schedule, or gives it the
+	// settings of the newest release that runs. It ignores a canary, and does not undo ReplaceSchedule.
+	DeclareSchedule(ctx context.Context, in *DeclareScheduleRequest, opts ...grpc.CallOption) (*DeclareScheduleResponse, error)
+	// ResetSchedule lets the next declaration undo ReplaceSchedule.
+	ResetSchedule(ctx context.Context, in *ResetScheduleRequest, opts ...grpc.CallOption) (*ResetScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times and last runs.
 	GetSchedule(ctx context.Context, in *GetScheduleRequest, opts ...grpc.CallOption) (*Schedule, error)
 	// ListSchedules returns a page of the schedules of the task hub.
@@ -82,6 +89,26 @@ func (c *scheduleServiceClient) ReplaceSchedule(ctx context.Context, in *Replace
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReplaceScheduleResponse)
 	err := c.cc.Invoke(ctx, ScheduleService_ReplaceSchedule_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *scheduleServiceClient) DeclareSchedule(ctx context.Context, in *DeclareScheduleRequest, opts ...grpc.CallOption) (*DeclareScheduleResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeclareScheduleResponse)
+	err := c.cc.Invoke(ctx, ScheduleService_DeclareSchedule_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *scheduleServiceClient) ResetSchedule(ctx context.Context, in *ResetScheduleRequest, opts ...grpc.CallOption) (*ResetScheduleResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResetScheduleResponse)
+	err := c.cc.Invoke(ctx, ScheduleService_ResetSchedule_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +197,11 @@ type ScheduleServiceServer interface {
 	// ReplaceSchedule gives a schedule new settings, which apply to later times. It keeps its runs, and stays
 	// paused if it is paused. If there is no schedule with the name, it creates one.
 	ReplaceSchedule(context.Context, *ReplaceScheduleRequest) (*ReplaceScheduleResponse, error)
+	// DeclareSchedule is for a program that has the schedule in its code. It creates the schedule, or gives it the
+	// settings of the newest release that runs. It ignores a canary, and does not undo ReplaceSchedule.
+	DeclareSchedule(context.Context, *DeclareScheduleRequest) (*DeclareScheduleResponse, error)
+	// ResetSchedule lets the next declaration undo ReplaceSchedule.
+	ResetSchedule(context.Context, *ResetScheduleRequest) (*ResetScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times and last runs.
 	GetSchedule(context.Context, *GetScheduleRequest) (*Schedule, error)
 	// ListSchedules returns a page of the schedules of the task hub.
@@ -199,6 +231,12 @@ func (UnimplementedScheduleServiceServer) CreateSchedule(context.Context, *Creat
 }
 func (UnimplementedScheduleServiceServer) ReplaceSchedule(context.Context, *ReplaceScheduleRequest) (*ReplaceScheduleResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReplaceSchedule not implemented")
+}
+func (UnimplementedScheduleServiceServer) DeclareSchedule(context.Context, *DeclareScheduleRequest) (*DeclareScheduleResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeclareSchedule not implemented")
+}
+func (UnimplementedScheduleServiceServer) ResetSchedule(context.Context, *ResetScheduleRequest) (*ResetScheduleResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResetSchedule not implemented")
 }
 func (UnimplementedScheduleServiceServer) GetSchedule(context.Context, *GetScheduleRequest) (*Schedule, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetSchedule not implemented")
@@ -274,6 +312,42 @@ func _ScheduleService_ReplaceSchedule_Handler(srv interface{}, ctx context.Conte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ScheduleServiceServer).ReplaceSchedule(ctx, req.(*ReplaceScheduleRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ScheduleService_DeclareSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeclareScheduleRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ScheduleServiceServer).DeclareSchedule(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ScheduleService_DeclareSchedule_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ScheduleServiceServer).DeclareSchedule(ctx, req.(*DeclareScheduleRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ScheduleService_ResetSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResetScheduleRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ScheduleServiceServer).ResetSchedule(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ScheduleService_ResetSchedule_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ScheduleServiceServer).ResetSchedule(ctx, req.(*ResetScheduleRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -418,6 +492,14 @@ var ScheduleService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReplaceSchedule",
 			Handler:    _ScheduleService_ReplaceSchedule_Handler,
+		},
+		{
+			MethodName: "DeclareSchedule",
+			Handler:    _ScheduleService_DeclareSchedule_Handler,
+		},
+		{
+			MethodName: "ResetSchedule",
+			Handler:    _ScheduleService_ResetSchedule_Handler,
 		},
 		{
 			MethodName: "GetSchedule",

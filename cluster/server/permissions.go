@@ -153,6 +153,8 @@ var permissions = map[string]access.Need{
 
 	reprisev1.ScheduleService_CreateSchedule_FullMethodName:   operator,
 	reprisev1.ScheduleService_ReplaceSchedule_FullMethodName:  operator,
+	reprisev1.ScheduleService_DeclareSchedule_FullMethodName:  operator,
+	reprisev1.ScheduleService_ResetSchedule_FullMethodName:    operator,
 	reprisev1.ScheduleService_GetSchedule_FullMethodName:      reader,
 	reprisev1.ScheduleService_ListSchedules_FullMethodName:    reader,
 	reprisev1.ScheduleService_PauseSchedule_FullMethodName:    operator,

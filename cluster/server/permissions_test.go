@@ -150,11 +150,13 @@ const mayCall = `
 /reprise.v1.RevocationService/RevokeNode         root node
 /reprise.v1.ScheduleService/BackfillSchedule     operate administer root node
 /reprise.v1.ScheduleService/CreateSchedule       operate administer root node
+/reprise.v1.ScheduleService/DeclareSchedule      operate administer root node
 /reprise.v1.ScheduleService/DeleteSchedule       operate administer root node
 /reprise.v1.ScheduleService/GetSchedule          read operate administer root node
 /reprise.v1.ScheduleService/ListSchedules        read operate administer root node
 /reprise.v1.ScheduleService/PauseSchedule        operate administer root node
 /reprise.v1.ScheduleService/ReplaceSchedule      operate administer root node
+/reprise.v1.ScheduleService/ResetSchedule        operate administer root node
 /reprise.v1.ScheduleService/ResumeSchedule       operate administer root node
 /reprise.v1.ScheduleService/TriggerSchedule      operate administer root node
 /reprise.v1.SignInService/ListIssuers            everybody

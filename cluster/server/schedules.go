@@ -49,6 +49,19 @@ func (s *scheduleService) ReplaceSchedule(ctx context.Context, m *reprisev1.Repl
 	return &reprisev1.ReplaceScheduleResponse{}, err
 }
 
+// DeclareSchedule takes a schedule from the code of a program.
+func (s *scheduleService) DeclareSchedule(ctx context.Context, m *reprisev1.DeclareScheduleRequest) (*reprisev1.DeclareScheduleResponse, error) {
+	spec := wire.ScheduleSpec(m.GetSpec())
+	answer, err := s.change(ctx, spec.Name, schedule.Command{Action: schedule.Declare, Spec: &spec, Release: m.GetRelease()})
+	return &reprisev1.DeclareScheduleResponse{Changed: answer.Changed}, err
+}
+
+// ResetSchedule lets a schedule follow its code again.
+func (s *scheduleService) ResetSchedule(ctx context.Context, m *reprisev1.ResetScheduleRequest) (*reprisev1.ResetScheduleResponse, error) {
+	_, err := s.change(ctx, m.GetName(), schedule.Command{Action: schedule.Reset})
+	return &reprisev1.ResetScheduleResponse{}, err
+}
+
 // GetSchedule describes a schedule.
 func (s *scheduleService) GetSchedule(ctx context.Context, m *reprisev1.GetScheduleRequest) (*reprisev1.Schedule, error) {
 	hub, err := taskHub(ctx)
@@ -123,6 +136,8 @@ func scheduleOf(req any) string {
 	}:
 		return m.GetSpec().GetName()
 	case *reprisev1.GetScheduleRequest:
+		return m.GetName()
+	case *reprisev1.ResetScheduleRequest:
 		return m.GetName()
 	case *reprisev1.PauseScheduleRequest:
 		return m.GetName()

@@ -4,6 +4,7 @@ package server
 
 import (
 	"context"
+	"reflect"
 	"testing"
 	"time"
 
@@ -42,7 +43,7 @@ func TestChangeSchedule(t *testing.T) {
 	from, to := time.Unix(10, 0).UTC(), time.Unix(20, 0).UTC()
 	m, err := service.BackfillSchedule(ctx, &reprisev1.BackfillScheduleRequest{Name: "nightly", From: timestamppb.New(from), To: timestamppb.New(to), Again: true, Count: true})
 	want := schedule.Command{Action: schedule.Backfill, From: from, To: to, Again: true, DryRun: true}
-	if err != nil || m.GetTimes() != 3 || b.hub != "orders" || b.name != "nightly" || b.last != want || b.who.ID != "r1" {
+	if err != nil || m.GetTimes() != 3 || b.hub != "orders" || b.name != "nightly" || !reflect.DeepEqual(b.last, want) || b.who.ID != "r1" {
 		t.Errorf("backfill: %v, %v; the node got %+v", m, err, b)
 	}
 

@@ -1,19 +1,15 @@
 package declared
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"log/slog"
-	"maps"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/internal/shell"
+	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -23,15 +19,20 @@ const (
 	longestPause = 4 * time.Second
 	// warnPause is the time between two warnings about attempts, once the pauses have stopped growing.
 	warnPause = time.Minute
+	// followPause is the time between two looks at the schedules. With many of them, it is a second for each.
+	followPause = 30 * time.Second
 )
 
 // Hub is the task hub that gets the queues and schedules.
 type Hub struct {
-	Name history.TaskHub
+	// Release names the release of the program.
+	Release string
 	// Get reads a schedule. It is no error if there is none.
 	Get func(ctx context.Context, name string) (_ schedule.View, found bool, _ error)
-	// Create creates a schedule. It is no error if another program was faster.
-	Create func(context.Context, schedule.Spec) (created bool, _ error)
+	// Declare declares a schedule, and reports whether that has created or changed it.
+	Declare func(context.Context, schedule.Spec) (changed bool, _ error)
+	// Ready reports whether the program runs all its code, which preflight may withhold. Nil: it does.
+	Ready func() bool
 	// DeclareQueue replaces the limits that code has given a queue.
 	DeclareQueue func(ctx context.Context, name string, limits history.QueueLimits) error
 	// QueuesDeclared is called when no queue needs another try, perhaps several times. It may be nil.
@@ -42,10 +43,44 @@ type Hub struct {
 	Reachable func() bool
 }
 
-// Create declares the queues of the registry, and creates its schedules that do not exist. It tries until that works,
-// because perhaps there is no cluster yet.
-func Create(ctx context.Context, hub Hub, r *reprise.Registry, log *slog.Logger) {
-	queues, left := r.Queues(), r.Schedules()
+// Program declares what a registry has, for one process. Only one goroutine may use it at a time.
+type Program struct {
+	hub       Hub
+	registry  *reprise.Registry
+	log       *slog.Logger
+	schedules []*declaration
+}
+
+// New returns a program that has declared nothing yet.
+func New(hub Hub, r *reprise.Registry, log *slog.Logger) *Program {
+	p := &Program{hub: hub, registry: r, log: log}
+	for _, spec := range r.Schedules() {
+		p.schedules = append(p.schedules, &declaration{spec: spec})
+	}
+	return p
+}
+
+// Declare declares the queues and schedules once.
+func (p *Program) Declare(ctx context.Context) { p.declareAll(ctx, p.registry.Queues(), p.schedules) }
+
+// Follow is [Program.Declare], and then looks at the schedules until ctx is done. A declaration may count later: when a
+// newer release is gone, a canary has ended, or an operator has reset the schedule.
+func (p *Program) Follow(ctx context.Context) {
+	for queues, left := p.registry.Queues(), p.schedules; ; queues = nil {
+		if left = p.declareAll(ctx, queues, left); len(left) == 0 {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-idle.Of(ctx).After(max(followPause, time.Duration(len(left))*time.Second)):
+		}
+	}
+}
+
+// declareAll tries until it works, because perhaps there is no cluster yet. It returns the schedules that were not refused.
+func (p *Program) declareAll(ctx context.Context, queues []reprise.Queue, left []*declaration) (accepted []*declaration) {
+	hub, log := p.hub, p.log
 	var warned time.Time
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		warn := pause < longestPause || time.Since(warned) >= warnPause
@@ -55,107 +90,28 @@ func Create(ctx context.Context, hub Hub, r *reprise.Registry, log *slog.Logger)
 		if queues = declareQueues(ctx, hub, queues, log, warn); len(queues) == 0 && hub.QueuesDeclared != nil {
 			hub.QueuesDeclared()
 		}
-		var later []schedule.Spec
-		for _, spec := range left {
-			if len(queues) > 0 && history.QueueOfTags(spec.Tags) != nil { // an undeclared queue would refuse its runs
-				later = append(later, spec)
+		var later []*declaration
+		for _, s := range left {
+			if len(queues) > 0 && history.QueueOfTags(s.spec.Tags) != nil { // an undeclared queue would refuse its runs
+				later = append(later, s)
 				continue
 			}
-			switch err := create(ctx, hub, spec, r.Codec(), log); {
+			switch err := p.declare(ctx, s); {
 			case err == nil:
+				accepted = append(accepted, s)
+			case errors.Is(err, errNotReady):
+				later = append(later, s)
 			case hub.Final(err):
-				log.Error("could not create a schedule that the program declares", "schedule", spec.Name, "error", err)
+				log.Error("could not create or change a schedule that the program declares", "schedule", s.spec.Name, "error", err)
 			default:
-				if warn && ctx.Err() == nil && hub.Reachable() {
-					log.Warn("could not create a schedule that the program declares yet; trying again", "schedule", spec.Name, "error", err)
+				if warn && ctx.Err() == nil && hub.Reachable() && !s.heard {
+					log.Warn("could not create or change a schedule that the program declares yet; trying again", "schedule", s.spec.Name, "error", err)
 				}
-				later = append(later, spec)
+				later = append(later, s)
 			}
 		}
-		if left = later; len(left) == 0 && len(queues) == 0 {
-			return
-		}
-		if !chans.Sleep(ctx, pause) {
-			return
+		if left = later; len(left) == 0 && len(queues) == 0 || !chans.Sleep(ctx, pause) {
+			return accepted
 		}
 	}
-}
-
-func create(ctx context.Context, hub Hub, spec schedule.Spec, codec reprise.Codec, log *slog.Logger) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	known, found, err := hub.Get(ctx, spec.Name)
-	if err == nil && !found {
-		var created bool
-		if created, err = hub.Create(ctx, spec); created {
-			log.Info("created a schedule that the program declares", "schedule", spec.Name)
-		}
-		if err == nil {
-			known, found, err = hub.Get(ctx, spec.Name)
-		}
-	}
-	if err != nil || !found { // somebody has deleted it at once
-		return err
-	}
-	for _, warning := range known.Warnings {
-		log.Warn("a schedule that the program declares may run at other times than intended", "schedule", spec.Name, "warning", warning)
-	}
-	if !sameSchedule(codec, spec, known.Spec) {
-		facts := []any{"schedule", spec.Name, "replace", replaceCommand(hub.Name, spec)}
-		if stored, declared := envelope.KeyID(known.Spec.Target.Input), envelope.KeyID(spec.Target.Input); stored != declared {
-			facts = append(facts, "storedKey", cmp.Or(stored, "none"), "declaredKey", cmp.Or(declared, "none"))
-		}
-		log.Warn("a schedule differs from that which the program declares, and stays as it is", facts...)
-	}
-	return nil
-}
-
-// replaceCommand returns the command that replaces a schedule.
-func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
-	words := []string{"--replace"}
-	add := func(flag, value string) {
-		if value != "" {
-			words = append(words, "--"+flag, value)
-		}
-	}
-	duration := func(flag string, d schedule.Duration) {
-		if d != 0 {
-			add(flag, d.String())
-		}
-	}
-	moment := func(flag string, t time.Time) {
-		if !t.IsZero() {
-			add(flag, t.Format(time.RFC3339Nano))
-		}
-	}
-	if hub != history.DefaultTaskHub {
-		add("task-hub", string(hub))
-	}
-	add("cron", s.Cron)
-	duration("every", s.Every)
-	add("start", s.Target.Orchestration)
-	add("version", s.Target.Version)
-	add("signal", string(s.Target.Entity))
-	add("operation", s.Target.Operation)
-	if s.Target.Input.Encrypted() { // the log must not have the value
-		words = append(words, "--input", "INPUT", "--payload-key", "FILE")
-	} else {
-		add("input", string(s.Target.Input))
-	}
-	add("input-template", s.Target.Template)
-	add("zone", s.Zone)
-	add("overlap", string(s.Overlap))
-	add("missed", string(s.Missed))
-	duration("too-late", s.TooLate)
-	duration("jitter", s.Jitter)
-	moment("from", s.From)
-	moment("until", s.Until)
-	if s.Runs != 0 {
-		add("runs", strconv.FormatInt(s.Runs, 10))
-	}
-	add("description", s.Description)
-	for _, key := range slices.Sorted(maps.Keys(s.Tags)) {
-		add("tag", key+"="+s.Tags[key])
-	}
-	return shell.Command("reprise schedule create", []string{s.Name}, words...)
 }

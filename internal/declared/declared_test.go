@@ -33,7 +33,7 @@ func TestLongRefusalGetsManyAttemptsAndFewWarnings(t *testing.T) {
 			Reachable:      func() bool { return true },
 		}
 		var log strings.Builder
-		Create(t.Context(), hub, r, slog.New(slog.NewTextHandler(&log, nil)))
+		New(hub, r, slog.New(slog.NewTextHandler(&log, nil))).Follow(t.Context())
 		if warnings := strings.Count(log.String(), "level=WARN"); !done || refusals < 600 || warnings == 0 || warnings > 70 {
 			t.Errorf("declared: %v, after %d refusals and %d warnings", done, refusals, warnings)
 		}

@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// sameSchedule reports whether a stored schedule is the declared one. A codec may encode the input differently at
-// each start of the program.
-func sameSchedule(codec reprise.Codec, declared, stored schedule.Spec) bool {
-	if codec != reprise.JSON && sameValue(codec, declared.Target.Input, stored.Target.Input) {
-		stored.Target.Input = declared.Target.Input
+// withStoredInput returns a declared schedule with the stored input, if that is its own in other bytes. A codec may
+// encode the input differently at each start of the program.
+func withStoredInput(codec reprise.Codec, declared, stored schedule.Spec) schedule.Spec {
+	if codec != reprise.JSON && len(stored.Target.Input) > 0 && sameValue(codec, declared.Target.Input, stored.Target.Input) {
+		declared.Target.Input = stored.Target.Input
 	}
-	return declared.Equal(stored)
+	return declared
 }
 
 // sameValue reports whether two payloads are known to have the same value. A codec that needs their type may
@@ -28,7 +28,7 @@ func sameValue(codec reprise.Codec, a, b history.Payload) (same bool) {
 		}
 	}()
 	if keys, plain := envelope.Split(codec); keys != nil {
-		if envelope.KeyID(a) != envelope.KeyID(b) { // the operator must hear that its runs get a plain input, or need an old key
+		if envelope.KeyID(a) != envelope.KeyID(b) { // its runs must not get a plain input, or need an old key
 			return false
 		}
 		if plain == reprise.JSON {

@@ -57,6 +57,9 @@ func (w *Worker) Serving() error {
 // Log returns the logger, which names the worker.
 func (w *Worker) Log() *slog.Logger { return w.cfg.Log }
 
+// Release returns the name of the release of the worker's code, as nodes know it.
+func (w *Worker) Release() string { return (&history.GoWorker{Program: w.cfg.Program}).ShortProgram() }
+
 // LogStart says with which settings the worker runs.
 func (w *Worker) LogStart(hub history.TaskHub) {
 	limit := w.cfg.Memory.Limit

@@ -255,9 +255,13 @@ func TestDeclaredScheduleWithAnotherKey(t *testing.T) {
 			w.start("a", 1)
 			w.ready()
 			time.Sleep(time.Minute) // of the bubble's time: the node declares it in the background
+			v, err := w.nodes["a"].Schedule(t.Context(), "default", "daily")
+			if err != nil || v.Spec.Target.Input.Encrypted() != (c != reprise.JSON) {
+				t.Errorf("the input is %q: %v", v.Spec.Target.Input, err)
+			}
 			w.crash("a")
 		}
-		if log := w.logged(); !strings.Contains(log, "--input INPUT --payload-key FILE") || !strings.Contains(log, "storedKey=none") || strings.Contains(log, "visa") {
+		if log := w.logged(); !strings.Contains(log, "changed a schedule") || strings.Contains(log, "visa") {
 			t.Errorf("the log:\n%s", log)
 		}
 	})

@@ -368,7 +368,7 @@ func TestDeclaredScheduleWithARandomNonce(t *testing.T) {
 			w.start("a", 1)
 			w.ready()
 			time.Sleep(time.Minute) // of the bubble's time: the node declares it in the background
-			if log := w.logged(); strings.Contains(log, "a schedule differs") != (amount == 2) {
+			if log := w.logged(); strings.Contains(log, "changed a schedule") != (amount == 2) {
 				t.Errorf("start %d has logged:\n%s", i, log)
 			}
 			w.crash("a")

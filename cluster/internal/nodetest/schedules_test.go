@@ -163,7 +163,7 @@ func TestChangeSchedule(t *testing.T) {
 	})
 }
 
-// All nodes of a cluster declare the same schedule. One creates it, and one that differs only says so.
+// All nodes of a cluster declare the same schedule. One creates it, and one that starts later with other settings changes it.
 func TestDeclaredSchedules(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
@@ -195,10 +195,10 @@ func TestDeclaredSchedules(t *testing.T) {
 		w.start("b", 3)
 		w.ready()
 		time.Sleep(time.Minute) // likewise
-		if log := w.logged(); !strings.Contains(log, `reprise schedule create 'it'\\''s daily' --replace --cron '0 2 * * *' --start on-time`) {
+		if log := w.logged(); strings.Count(log, "changed a schedule") != 1 {
 			t.Errorf("%s", log)
 		}
-		if v, err := w.nodes["b"].Schedule(context.Background(), "default", "it's daily"); err != nil || v.Spec.Zone != "Europe/Berlin" {
+		if v, err := w.nodes["b"].Schedule(context.Background(), "default", "it's daily"); err != nil || v.Spec.Zone != "UTC" {
 			t.Errorf("%+v, %v", v, err)
 		}
 	})

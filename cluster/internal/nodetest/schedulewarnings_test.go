@@ -101,7 +101,7 @@ func TestZoneThatDependsOnTheNode(t *testing.T) {
 		w.start("a", 1)
 		w.ready()
 		time.Sleep(5 * time.Second) // until it has declared the schedule
-		if log := w.logged(); !strings.Contains(log, "another zone on each node") || strings.Contains(log, "could not create a schedule that the program declares\"") || strings.Contains(log, "differs") {
+		if log := w.logged(); !strings.Contains(log, "another zone on each node") || strings.Contains(log, "could not create or change a schedule that the program declares\"") || strings.Contains(log, "differs") {
 			t.Error(log)
 		}
 	})

@@ -18,6 +18,8 @@ type calendarKey struct {
 	name, cron, zone string // the name only if there is jitter
 	every, jitter    schedule.Duration
 	from, until      int64
+	origin           int64
+	local            bool
 }
 
 // maxCalendars is how many calendars are kept. Most schedules share theirs with others.
@@ -28,6 +30,9 @@ func (c *calendars) of(s *schedule.Spec) (*schedule.Calendar, error) {
 	key := calendarKey{cron: s.Cron, zone: s.Zone, every: s.Every, jitter: s.Jitter}
 	if s.Jitter != 0 {
 		key.name = s.Name
+	}
+	if o := s.Origin; o != nil { // a state always says
+		key.origin, key.local = o.Seconds, o.Local
 	}
 	if !s.From.IsZero() {
 		key.from = s.From.UnixNano()

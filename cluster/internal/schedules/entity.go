@@ -31,7 +31,7 @@ func Registry(current func() *layout.Layout) *reprise.Registry {
 	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
 		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of}
 		if l := current(); l != nil {
-			env.Restored = l.Restored
+			env.Restored, env.OldForms = l.Restored, l.FormatLevel < schedule.Level
 		}
 		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came

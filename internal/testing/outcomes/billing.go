@@ -73,6 +73,9 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 	spec := schedule.Spec{Name: o.name, Every: schedule.Duration(period), Until: timeOf(len(o.program.Steps)).Add(-lag), Target: schedule.Target{
 		Orchestration: billing.Name(), Template: fmt.Sprintf(`{"Program":%q,"First":%d,"Time":{{.Time.Unix}}}`, o.name, first.Unix()),
 	}}
+	if len(o.program.Steps)%2 == 0 { // the others have the defaults
+		spec.Missed, spec.Overlap = schedule.RunLatest, schedule.Skip
+	}
 	if o.program.has(CatchesUp) {
 		spec.Missed = schedule.RunAll
 	}
@@ -106,7 +109,7 @@ func (o *order) playBilling(ctx context.Context, e *evidence) error {
 		j.billing(last)
 		if v, over := o.billingIsOver(ctx); over {
 			times := int64(spec.Until.Sub(v.Created.Truncate(period)) / period)
-			if v.Counted+v.SkippedCount < times {
+			if v.Counted+v.SkippedCount < times || v.SkippedCount > 0 && spec.Overlap == "" {
 				j.complain(timeIsDecided, "of %d times, %d have run, and %d were skipped", times, v.Counted, v.SkippedCount)
 			}
 		}

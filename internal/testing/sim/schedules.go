@@ -90,10 +90,13 @@ type scheduled struct {
 	triggered []history.InstanceID // the runs of acknowledged triggers
 	// unsure: a trigger may have started a run that the client does not know. Then only the end is checked.
 	unsure bool
+	paused bool // a client has asked for a pause
 }
 
 // runsAll reports whether each time must run. Otherwise some are skipped.
-func (s *scheduled) runsAll() bool { return s.spec.Missed == schedule.RunAll }
+func (s *scheduled) runsAll() bool {
+	return s.spec.Missed == schedule.RunAll || s.spec.Missed == "" && s.spec.RunsInOrder() && !s.paused
+}
 
 // randomSchedule returns a schedule that ends after a minute at most. A clock that is ahead by an hour passes
 // fewer times than a schedule counts exactly.
@@ -102,9 +105,9 @@ func (c *client) randomSchedule() *scheduled {
 		Name: fmt.Sprintf("s%d-%d", c.number, c.serial), Every: schedule.Duration(5 * time.Second), Runs: int64(4 + c.rng.IntN(6)),
 		Target: schedule.Target{Orchestration: onTime.Name(), Template: momentTemplate},
 	}
-	switch c.rng.IntN(5) {
+	switch c.rng.IntN(6) {
 	case 0:
-		s.Overlap = schedule.Skip
+		s.Overlap, s.Missed = schedule.Skip, schedule.RunLatest
 	case 1:
 		s.Overlap, s.Jitter = schedule.Queue, schedule.Duration(3*time.Second)
 	case 2:
@@ -112,6 +115,7 @@ func (c *client) randomSchedule() *scheduled {
 		s.Runs, s.Until = 0, time.Now().Add(time.Duration(10+c.rng.IntN(50))*time.Second)
 	case 3:
 		s.Overlap, s.Missed = schedule.Allow, schedule.RunAll
+	case 4: // the defaults
 	default:
 		s.Missed = schedule.RunAll
 		s.Target = schedule.Target{Entity: bell.Key(s.Name).ID(), Operation: ring.Name(), Template: momentTemplate}
@@ -140,6 +144,7 @@ func (c *client) keepSchedules(ctx context.Context) {
 // disturb triggers a schedule, or pauses it for a while.
 func (c *client) disturb(ctx context.Context, s *scheduled) {
 	if s.spec.Target.Entity != "" || c.rng.IntN(2) == 0 {
+		s.paused = true
 		_, _ = c.changeSchedule(s, schedule.Command{Action: schedule.Pause, Reason: "a test"})
 		pause(ctx, time.Duration(c.rng.IntN(8000))*time.Millisecond)
 		_, _ = c.changeSchedule(s, schedule.Command{Action: schedule.Resume}) // endSchedule does it if this fails
@@ -271,14 +276,14 @@ func (s *scheduled) problems(state schedule.State, ran runs) (wrong []string) {
 	if err != nil {
 		return append(wrong, err.Error())
 	}
-	var count int64
+	var count, afterLastRun int64
 	var missing []time.Time
 	for at := calendar.Next(state.Created); !at.IsZero() && !at.After(last); at = calendar.Next(at) {
 		switch ids := left[at]; len(ids) {
 		case 0:
-			missing = append(missing, at)
+			missing, afterLastRun = append(missing, at), afterLastRun+1
 		case 1:
-			count++
+			count, afterLastRun = count+1, 0
 		default:
 			complain("%v ran more than once: %v", at, ids)
 		}
@@ -287,7 +292,11 @@ func (s *scheduled) problems(state schedule.State, ran runs) (wrong []string) {
 	if len(left) > 0 {
 		complain("it ran at times that it does not have: %v", left)
 	}
-	if n := int64(len(missing)); n != state.SkippedCount || n > 0 && s.runsAll() {
+	n := int64(len(missing))
+	if s.spec.Runs > 0 && s.spec.AfterOutage() != s.spec.AfterPause() { // times that wait at its last run are gone, and a later one may be skipped
+		n -= min(max(n-state.SkippedCount, 0), afterLastRun)
+	}
+	if n != state.SkippedCount || n > 0 && s.runsAll() {
 		complain("%d times have not run, %d were skipped: %v", n, state.SkippedCount, missing)
 	}
 	if s.spec.Runs > 0 && count != s.spec.Runs {

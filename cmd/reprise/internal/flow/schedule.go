@@ -18,7 +18,7 @@ import (
 func ScheduleCommand(p *cli.Program) *cobra.Command {
 	return commandGroup("schedule", "Start orchestrations and signal entities on time", "create --replace",
 		scheduleCreateCommand(p), scheduleListCommand(p), scheduleShowCommand(p), schedulePauseCommand(p), scheduleResumeCommand(p),
-		scheduleTriggerCommand(p), scheduleBackfillCommand(p), scheduleDeleteCommand(p),
+		scheduleTriggerCommand(p), scheduleBackfillCommand(p), scheduleResetCommand(p), scheduleDeleteCommand(p),
 	)
 }
 
@@ -104,12 +104,17 @@ func noteObstacles(ctx context.Context, p *cli.Program, c *client.Client, v sche
 	for _, warning := range v.Warnings {
 		p.Note("%s", warning)
 	}
+	if v.Declared.HeldByOperator() {
+		p.Note(`deployments do not change this schedule; "%s" lets it follow its code again`, p.Hint(c, "schedule reset", v.Spec.Name))
+	}
 	noteClusterObstacles(ctx, p, c, v.Spec.Target.Orchestration)
 	if v.Spec.Target.Orchestration == "" {
 		return
 	}
 	if len(v.Running) > 0 && len(v.Skipped) > 0 && v.Skipped[0].Time.After(v.Running[0].Began) {
 		p.Note(`a run has not ended, and later times were skipped; "%s" shows what it waits for`, p.Hint(c, "status", string(v.Running[0].Instance)))
+	} else if len(v.Running) > 0 && v.Waiting > 0 && v.Spec.RunsInOrder() {
+		p.Note(`other times wait for a run that has not ended; "%s" shows what it waits for`, p.Hint(c, "status", string(v.Running[0].Instance)))
 	}
 }
 
@@ -286,6 +291,22 @@ func timesText(n int64) string {
 		return "1 time to run"
 	}
 	return fmt.Sprintf("%d times to run", n)
+}
+
+func scheduleResetCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	cmd := &cobra.Command{
+		Use:   "reset NAME",
+		Short: "Let a schedule follow the code that declares it again",
+		Long: `Let a schedule follow the code that declares it again. It loses the settings that "create --replace"
+gave it, as soon as a program that declares it looks. That usually takes up to 30 seconds. A pause stays.`,
+		Args: oneSchedule,
+	}
+	t.Flags(cmd)
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		return c.Schedules().Reset(ctx, args[0])
+	})
+	return cmd
 }
 
 func scheduleDeleteCommand(p *cli.Program) *cobra.Command {

@@ -44,7 +44,10 @@ func scheduleCreateCommand(p *cli.Program) *cobra.Command {
 --missed says what happens to times that passed during an outage or a pause:
   latest   only the latest of them runs
   all      all run, one after the other
-  none     none runs`,
+  none     none runs
+
+If --input-template names the time, then by default every time runs, in order; only of a pause, just
+the latest runs. For other schedules, the defaults are skip and latest.`,
 		Example: `  reprise schedule create nightly --cron '0 2 * * *' --zone Europe/Berlin --start report
   reprise schedule create poll --every 15m --start orders.poll --input '{"shop":"eu"}'
   reprise schedule create close --cron '0 8 1W * *' --signal @books@eu --operation close`,
@@ -100,8 +103,8 @@ func scheduleCreateCommand(p *cli.Program) *cobra.Command {
 // noteSurprises writes notes about valid settings that may not do what the user expects.
 func noteSurprises(p *cli.Program, c *client.Client, v schedule.View) {
 	s := v.Spec
-	if time.Duration(s.Every) > time.Hour && zoneOf(s) != time.UTC {
-		p.Note("--every counts in UTC, also with --zone; for a fixed local time, use --cron")
+	if every := time.Duration(s.Every); every > time.Hour && every%(24*time.Hour) != 0 && zoneOf(s) != time.UTC {
+		p.Note("--every counts in UTC unless it is whole days; for fixed local times, use --cron")
 	}
 	if bytes.Contains(s.Target.Input, []byte("{{")) && bytes.Contains(s.Target.Input, []byte(".Time")) {
 		p.Note("each run gets --input as it is; to fill in the time, use --input-template")
@@ -128,17 +131,17 @@ func (s *scheduleFlags) flags(cmd *cobra.Command) {
 	}
 	f.StringVar(&s.Cron, "cron", "", "run at the times of this `expression`, in quotes")
 	span(&s.Every, "every", "run at this `interval`, such as 15m for each quarter of an hour")
-	f.StringVar(&s.Zone, "zone", "", "time `zone` of the cron expression, such as Europe/Berlin (default UTC)")
+	f.StringVar(&s.Zone, "zone", "", "time `zone` of the times, such as Europe/Berlin (default UTC)")
 	f.StringVar(&s.Target.Orchestration, "start", "", "start this `orchestration`")
 	f.StringVar(&s.Target.Version, "version", "", "version of the orchestration")
 	f.StringVar(&s.entity, "signal", "", "signal this `entity`, such as @books@eu")
 	f.StringVar(&s.Target.Operation, "operation", "", "which `operation` of the entity")
 	f.StringVar(&s.Target.Template, "input-template", "", "make the input from the scheduled time, such as '{\"day\": \"{{.Time.Format \"2006-01-02\"}}\"}'")
-	f.StringVar(&s.overlap, "overlap", "", "if the run before has not ended: `skip|queue|allow|cancel` (default skip)")
-	f.StringVar(&s.missed, "missed", "", "which times run after an outage or a pause: `latest|all|none` (default latest)")
+	f.StringVar(&s.overlap, "overlap", "", "if the run before has not ended: `skip|queue|allow|cancel`")
+	f.StringVar(&s.missed, "missed", "", "which times run after an outage or a pause: `latest|all|none`")
 	span(&s.TooLate, "too-late", "a missed time does not run if it is older than this `time` (default any age)")
 	span(&s.Jitter, "jitter", "start up to so much `time` later, differently each time")
-	f.StringVar(&s.from, "from", "", "first `time`, such as 2026-12-24 or 2026-12-24T08:00")
+	f.StringVar(&s.from, "from", "", "first `time`, from which --every counts, such as 2026-12-24 or 2026-12-24T08:00")
 	f.StringVar(&s.until, "until", "", "end of the schedule, as a `time`; a day counts as a whole")
 	f.Int64Var(&s.Runs, "runs", 0, "end the schedule after `N` runs in total, without triggers and backfills")
 	f.StringVar(&s.Description, "description", "", "what it is for")

@@ -36,14 +36,20 @@ func PrintSchedule(p *cli.Program, v schedule.View, now time.Time, here *time.Lo
 	if !s.Until.IsZero() {
 		row("Until", momentIn(s.Until, zone))
 	}
-	if s.Target.Orchestration != "" {
+	if s.RunsInOrder() {
+		row("Overlap", "all times wait, in order")
+	} else if s.Target.Orchestration != "" {
 		row("Overlap", string(cmp.Or(s.Overlap, schedule.Skip)))
 	}
-	missed := string(cmp.Or(s.Missed, schedule.RunLatest))
+	missed := string(s.AfterOutage())
+	if s.AfterPause() != s.AfterOutage() {
+		missed += " after an outage, " + string(s.AfterPause()) + " after a pause"
+	}
 	if s.TooLate > 0 && s.Missed != schedule.RunNone {
 		missed += ", up to " + s.TooLate.String() + " late"
 	}
 	row("Missed", missed)
+	row("Code", v.Declared.String())
 	row("So far", countText(v))
 	if err := w.Flush(); err != nil {
 		return err
@@ -199,7 +205,7 @@ func targetText(t schedule.Target) string {
 func whenText(s schedule.Spec) string {
 	text := s.Cron + " (" + cmp.Or(s.Zone, "UTC") + ")"
 	if s.Every > 0 {
-		text = "every " + s.Every.String()
+		text = "every " + s.Every.String() + cli.Suffix(" in ", s.Zone)
 	}
 	if s.Jitter > 0 {
 		text += ", up to " + s.Jitter.String() + " later"

@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/schedule"
 )
 
 // Period has the rows after From, up to Until. Both are in Unix seconds.
@@ -24,8 +23,7 @@ var (
 //
 // After a failed run, the next one begins at the same row, so the export must accept a row twice.
 func scheduleExport(r *reprise.Registry) {
-	reprise.Schedule(r, "nightly", Export, 0, reprise.Cron("0 2 * * *"), reprise.InputTemplate("{{.Time.Unix}}"),
-		reprise.IfMissed(schedule.RunAll)) // so a restore repeats the same exports
+	reprise.Schedule(r, "nightly", Export, 0, reprise.Cron("0 2 * * *"), reprise.InputTemplate("{{.Time.Unix}}"))
 	reprise.Bind(r, LastExport, func(ctx context.Context, _ reprise.None) (int64, error) {
 		from, _, err := client.LastResult(ctx, client.From(ctx), "nightly", Export) // 0 at first
 		return from, err

@@ -1,0 +1,153 @@
+//go:build long
+
+package nodetest
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
+	"github.com/reprise-run/reprise/worker"
+)
+
+var billsPrice = reprise.NewOrchestrator[int, int]("bills-price")
+
+func declarePrice(r *reprise.Registry, price int) {
+	reprise.Bind(r, billsPrice, func(_ *reprise.Orchestration, price int) (int, error) { return price, nil })
+	reprise.Schedule(r, "billing", billsPrice, price, reprise.Cron("@daily"))
+}
+
+// priceList is a cluster whose programs declare the schedule "billing", each with its own price.
+type priceList struct{ *theatre }
+
+// deploy starts a Go worker with a real client.
+func (p priceList) deploy(release string, price int) (stop func()) {
+	r, api := reprise.NewRegistry(), p.via("abc")
+	declarePrice(r, price)
+	ctx, cancel := context.WithCancel(p.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := worker.Run(ctx, api, r, worker.WithProgram(release), worker.WithLogger(slog.New(slog.DiscardHandler))); err != nil {
+			p.t.Error(err)
+		}
+	})
+	stop = func() { cancel(); running.Wait() }
+	p.t.Cleanup(stop)
+	return stop
+}
+
+// bills waits until all programs have looked at the schedule. It then checks the price, and whether "now" shows a difference.
+func (p priceList) bills(price int, shown bool) {
+	p.t.Helper()
+	pass(35 * time.Second)
+	v, err := p.nodes["a"].Schedule(p.within(time.Minute), "default", "billing")
+	if got := string(v.Spec.Target.Input); err != nil || got != strconv.Itoa(price) {
+		p.t.Errorf("the price is %s, want %d: %v", got, price, err)
+	}
+	if got := v.Declared.Status == schedule.Differs; got != shown {
+		p.t.Errorf("it is %+v", v.Declared)
+	}
+}
+
+func (p priceList) operate(action schedule.Action, price int) {
+	p.t.Helper()
+	c := schedule.Command{Action: action}
+	if price > 0 {
+		c.Spec = &schedule.Spec{Name: "billing", Cron: "@daily", Target: schedule.Target{Orchestration: billsPrice.Name(), Input: history.Payload(strconv.Itoa(price))}}
+	}
+	if _, err := p.schedule(p.nodes["a"], c, "billing"); err != nil {
+		p.t.Errorf("%s: %v", action, err)
+	}
+}
+
+func (p priceList) canary(release string) {
+	p.t.Helper()
+	c := history.Canary{Release: release}
+	if c.IsSet() {
+		c.Percent = 10
+	}
+	if err := p.nodes["a"].SetCanary(p.within(time.Minute), "default", c); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func TestScheduleFollowsTheNewestRelease(t *testing.T) {
+	for name, story := range map[string]func(priceList){
+		"a rollout and a rollback": func(p priceList) {
+			stop := p.deploy("v2", 12)
+			p.bills(12, false)
+			p.deploy("v1", 10) // a replica of the old release restarts
+			p.crash("c")
+			p.bills(12, false)
+			stop()
+			p.bills(10, false)
+		},
+		"a canary": func(p priceList) {
+			p.canary("v2")
+			p.deploy("v2", 12)
+			p.bills(10, false)
+			p.canary("")
+			p.bills(12, false)
+			p.canary("v2")
+			p.bills(10, false)
+		},
+		"an operator": func(p priceList) {
+			p.deploy("v2", 12)
+			p.bills(12, false)
+			p.operate(schedule.Replace, 10) // v1 agrees with that, but it is not the newest
+			p.bills(10, true)
+			p.deploy("v3", 13)
+			p.bills(10, true)
+			p.operate("reset", 0)
+			p.bills(13, false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.three()
+				p := priceList{&theatre{testCluster: w, ports: map[string]theatrePort{}}}
+				for name := range w.nodes {
+					p.open(name)
+				}
+				p.deploy("v1", 10)
+				p.bills(10, false)
+				story(p)
+			})
+		})
+	}
+}
+
+// The node is the program here. It keeps the name of its release, as if the price came from its configuration.
+func TestStoredScheduleAtTheUpgrade(t *testing.T) {
+	for priceAtUpgrade, next := range map[int]int{10: 14, 12: 10} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			p := priceList{&theatre{testCluster: w}}
+			restart := func(level, price int) {
+				if w.nodes["a"] != nil {
+					w.crash("a")
+				}
+				w.configure = func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = level, time.Second }
+				w.bind = func(r *reprise.Registry, _ string) { declarePrice(r, price) }
+				w.start("a", 1)
+				w.ready()
+			}
+			restart(older, 10)
+			p.bills(10, false)
+			restart(newer, priceAtUpgrade)
+			p.bills(10, priceAtUpgrade != 10)
+			restart(newer, 14)
+			p.bills(next, next != 14)
+			if log := w.logged(); strings.Contains(log, "a schedule differs") != (next != 14) || strings.Contains(log, "--input") {
+				t.Errorf("the log:\n%s", log)
+			}
+		})
+	}
+}
