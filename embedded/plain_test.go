@@ -101,7 +101,7 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 		"Raw without the key": errOf(client.Execute(ctx, keyless, rawGreet, reprise.Raw(`"a"`))),
 		"no value":            errOf(client.Run(ctx, keyless, reprise.NewOrchestrator[reprise.None, string]("greet"), reprise.None{})),
 		"no body by HTTP":     webhook("/orchestrators/greet", ""),
-		"a stored value":      errOf(keyless.Restart(ctx, "stored", client.AsNew("again"))),
+		"a stored value":      errOf(keyless.Restart(ctx, "stored", client.AsNew("again"), client.AllowRepeats())),
 	} {
 		if err != nil {
 			t.Errorf("with %s: %v", what, err)

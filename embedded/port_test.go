@@ -16,11 +16,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
-
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
@@ -109,20 +104,20 @@ func TestUnnamedPortAdmitsOnlyItsUser(t *testing.T) {
 func TestTokenGoesOnlyToItsPort(t *testing.T) {
 	asUser(t, t.TempDir())
 	node := greetItself(t, unnamed(t))
-	other, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
-		if shown := metadata.ValueFromIncomingContext(s.Context(), "authorization"); len(shown) > 0 {
+	other := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if shown := r.Header.Get("Authorization"); shown != "" {
 			t.Errorf("another port got %q", shown)
 		}
-		return status.Error(codes.InvalidArgument, "this is another server")
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Grpc-Status", "3")
+		w.Header().Set("Grpc-Message", "this is another server")
 	}))
-	go func() { _ = server.Serve(other) }() // it ends with Stop
-	defer server.Stop()
+	other.Config.Protocols = new(http.Protocols)
+	other.Config.Protocols.SetUnencryptedHTTP2(true)
+	other.Start()
+	t.Cleanup(other.Close)
 	c := dial(t, node.APIAddr(), client.WithDialOptions(), client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", other.Addr().String())
+		return new(net.Dialer).DialContext(ctx, "tcp", other.Listener.Addr().String())
 	}))
 	if _, err := c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "another server") {
 		t.Errorf("the call has not reached the other server: %v", err)
