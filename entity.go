@@ -313,7 +313,8 @@ func (r Retries) operation(s *operationOptions) { s.retries = r }
 type SignalOption func(*history.EntityOperationSignaled)
 
 // SignalAt delays the signal until t, by the clock of the entity's partition. Other
-// operations run in the meantime.
+// operations run in the meantime. A signal that an entity sends to itself is canceled if a later
+// operation deletes the entity. That of another sender still arrives, and finds no state.
 func SignalAt(t time.Time) SignalOption {
 	return func(s *history.EntityOperationSignaled) { s.ScheduledTime = t }
 }

@@ -87,6 +87,8 @@ type EntityRun struct {
 	bytes    int // size of the results, and of what is sent
 	// rewritten is set once this code has encoded the state.
 	rewritten bool
+	// deletes is set by an operation that deletes the entity. The leader must see that, so no other one follows.
+	deletes bool
 	// outage is the transient error that the last operation has met.
 	outage *codecs.Error
 }
@@ -99,9 +101,9 @@ func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
 // Batch returns the outcome of the operations so far.
 func (r *EntityRun) Batch() history.Batch { return r.batch }
 
-// Full reports whether the run should end, because it has much to record, is [EntityRun.Unfit] or has [EntityRun.Panicked].
+// Full reports whether the run should end, because it has much to record, deletes the entity, is [EntityRun.Unfit] or has [EntityRun.Panicked].
 func (r *EntityRun) Full() bool {
-	return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent || r.unfit != nil || r.panicked != nil
+	return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent || r.unfit != nil || r.panicked != nil || r.deletes
 }
 
 // Unfit says why the last operation has no result: the code does not fit it as well as [EntityInfo].Fit
@@ -250,6 +252,10 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 		return
 	}
 	changed := e.hasChanged()
+	if r.deletes = e.deleted && e.exists; r.deletes && slices.ContainsFunc(r.batch.Decided, isDelayedSignal) {
+		r.value = nil // it runs again in a run of its own, which cancels what this one has scheduled
+		return
+	}
 	r.batch.Results = append(r.batch.Results, history.OperationResult{Result: result, Changed: changed, ReadOnly: !changed && len(e.sent) == 0})
 	r.batch.Decided = append(r.batch.Decided, e.sent...)
 	r.info.NextID += int32(len(e.sent))
@@ -264,6 +270,11 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	case !bytes.Equal(e.state, r.batch.State) || r.batch.State == nil:
 		r.batch.State = e.state
 	}
+}
+
+func isDelayedSignal(e history.Event) bool {
+	signal, ok := e.Body.(*history.EntityOperationSignaled)
+	return ok && !signal.ScheduledTime.IsZero()
 }
 
 // EntityContext is passed to every operation of an entity. Only the operation's own
@@ -326,6 +337,7 @@ func (e *EntityContext) Exists() bool { return e.exists }
 
 // Delete deletes the state of the entity when the operation succeeds. Changes that the
 // operation makes to the state are lost. The next operation gets the zero value.
+// The delayed signals that earlier operations have sent to the entity itself are canceled.
 func (e *EntityContext) Delete() {
 	if e.over {
 		panic(misuse("operation %q of %s has ended, and its context was used to delete the entity", e.operation, e.info.Entity))

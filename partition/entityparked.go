@@ -31,9 +31,14 @@ func ParkedEntitiesRange(partition uint32, cause ParkCause) (from, to []byte) {
 }
 
 // DropState deletes the state of a parked entity, and makes the entity ready for the operations that wait.
-func DropState(s Store, a Address, r *Record) {
+// dueTimers are as in [EntityTurn].
+func DropState(s Store, a Address, r *Record, dueTimers []*InboxMessage) error {
+	if err := cancelOwnTimers(s, a, r, dueTimers); err != nil {
+		return err
+	}
 	unpark(s, a, r)
 	setState(s, a, r.Entity, nil)
 	resizeState(s, a, r, 0)
 	writeEntity(s, a, r)
+	return nil
 }

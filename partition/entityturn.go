@@ -17,7 +17,12 @@ type EntityTurn struct {
 	Batch    history.Batch
 	// OldState is the state before the run.
 	OldState history.Payload
+	// DueTimers are the waiting messages that the run cancels if it [EntityTurn.Deletes]; see [IsOwnTimer].
+	DueTimers []*InboxMessage
 }
+
+// Deletes reports whether the run deletes the entity. Executors end a run after such an operation.
+func (t EntityTurn) Deletes() bool { return t.OldState != nil && t.Batch.State == nil }
 
 // lastEntityID is the highest ID of a decision before an entity gets a new execution, in which
 // IDs begin again. Entities may live for ever, and IDs have 31 bits.
@@ -65,8 +70,19 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 			return fx, err
 		}
 	}
+	if t.Deletes() {
+		if err := cancelOwnTimers(s, a, r, t.DueTimers); err != nil {
+			return fx, err
+		}
+	}
 	for _, e := range t.Batch.Decided {
-		if err := decide(s, a, r, e, Turn{Began: t.Began, keepsEvents: t.Batch.KeepsEvents}, &fx); err != nil {
+		if b, ok := e.Body.(*history.EntityOperationSignaled); ok && b.Target == a.ID && b.ScheduledTime.After(t.Began) {
+			timer, err := ScheduleSignal(s, a, r, &InboxMessage{Event: arrivedEvent(t.Began, b)})
+			if err != nil {
+				return fx, err
+			}
+			fx.Armed = append(fx.Armed, timer)
+		} else if err := decide(s, a, r, e, Turn{Began: t.Began, keepsEvents: t.Batch.KeepsEvents}, &fx); err != nil {
 			return fx, err
 		}
 		r.LastID = e.ID

@@ -34,6 +34,48 @@ func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, erro
 	return t, nil
 }
 
+// A delayed signal that an entity sends to itself is its timer, and ends with it. It takes no lane, so none is on its way
+// when the entity is deleted. It keeps its Target, which tells it from the signals of others.
+
+// IsOwnTimer reports whether an operation that waits for an entity is such a signal.
+func IsOwnTimer(b history.Body) bool {
+	signal, ok := b.(*history.EntityOperationSignaled)
+	return ok && signal.Target != ""
+}
+
+// cancelOwnTimers deletes the timers of an entity. due are those that have become messages.
+func cancelOwnTimers(s Store, a Address, r *Record, due []*InboxMessage) error {
+	for _, m := range due {
+		if err := deleteSource(s, a, r, m); err != nil {
+			return err
+		}
+	}
+	if r.Entity.Scheduled == 0 {
+		return nil
+	}
+	var own []*InboxMessage
+	from := rows.Key(a, TableSignals, 0)
+	err := rows.ScanWhole(s, from, rows.PrefixEnd(from), func(row, data []byte, pieces int) (bool, error) {
+		_, id, err := rows.ParseNumberedKey(row)
+		if err != nil {
+			return false, err
+		}
+		event, err := rows.DecodeEvent(data)
+		if err == nil && IsOwnTimer(event.Body) {
+			at := rows.NormalTime(event.Body.(*history.EntityOperationSignaled).ScheduledTime)
+			own = append(own, &InboxMessage{Event: event, Signal: &Signal{id, at}, Pieces: pieces})
+		}
+		return true, err
+	})
+	if err != nil {
+		return fmt.Errorf("read scheduled operations of %s: %w", a, err)
+	}
+	for _, m := range own {
+		removeSignal(s, a, r, m)
+	}
+	return nil
+}
+
 // ReadSignal returns a scheduled operation as a message, or nil if there is none with that ID.
 func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, error) {
 	var m *InboxMessage

@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -162,9 +163,36 @@ func (e *entityInbox) takeOperations(r *partition.Record, atMost int) (all []*me
 			popFront(q)
 			continue
 		}
+		if len(all) > 0 && (isDelete(m) || isDelete(all[0])) {
+			break
+		}
 		all = append(all, e.take(q))
 	}
 	return all
+}
+
+// isDelete reports whether an operation has the name that deletes an entity in all SDKs. It runs alone, because a worker
+// of these only tells the state after its last operation.
+func isDelete(m *message) bool {
+	switch b := m.Event.Body.(type) {
+	case *history.EntityOperationSignaled:
+		return strings.EqualFold(b.Operation, "delete")
+	case *history.EntityOperationCalled:
+		return strings.EqualFold(b.Operation, "delete")
+	}
+	return false
+}
+
+// takeOwnTimers removes the timers of the entity that are due, and wait behind other operations.
+func (e *entityInbox) takeOwnTimers() (due []*partition.InboxMessage) {
+	for _, m := range e.queue {
+		if !m.done && partition.IsOwnTimer(m.Event.Body) {
+			m.done, due = true, append(due, &m.InboxMessage)
+			e.waiting--
+			e.bytes -= m.PayloadBytes()
+		}
+	}
+	return due
 }
 
 func isOperation(m *message) bool {

@@ -128,11 +128,17 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	if j.batch.KeepsWriter {
 		j.batch.Writer = in.record.Writer
 	}
-	fx, err := partition.ApplyEntityTurn(&es.state, in.addr, in.record, partition.EntityTurn{
-		Began: j.began, Messages: inboxMessages(taken), Batch: j.batch, OldState: j.entity.State,
-	})
+	t := partition.EntityTurn{Began: j.began, Messages: inboxMessages(taken), Batch: j.batch, OldState: j.entity.State}
+	if t.Deletes() {
+		t.DueTimers = in.entity.takeOwnTimers()
+	}
+	fx, err := partition.ApplyEntityTurn(&es.state, in.addr, in.record, t)
 	if err != nil {
 		return err
+	}
+	if len(fx.Armed) > 0 {
+		es.timers.addAll(fx.Armed)
+		es.backpressure.markIfFull(in)
 	}
 	es.countTurn()
 	es.state.open.ranEntity = true

@@ -264,11 +264,14 @@ func (in *loadedInstance) hasUnfitState() bool {
 
 // dropState deletes a state that no code can decode. The operation "delete" cannot do that while others wait
 // before it. They all run now.
-func (es *entities) dropState(in *loadedInstance) {
+func (es *entities) dropState(in *loadedInstance) error {
 	if j := in.job; j != nil { // its result is for the old state
 		in.job = nil
 		in.entity.putBack(in.record, j.messages)
 	}
-	partition.DropState(&es.state, in.addr, in.record)
+	if err := es.instances.loadInbox(in); err != nil {
+		return err
+	}
 	es.instances.requestTurn(in)
+	return partition.DropState(&es.state, in.addr, in.record, in.entity.takeOwnTimers())
 }

@@ -60,7 +60,9 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	if in.hasUnfitState() && in.record.Entity.LockedBy == nil {
-		l.entities.dropState(in)
+		if err := l.entities.dropState(in); err != nil {
+			return err
+		}
 		l.answers.concludePurge(q, 1, nil)
 		return nil
 	}
