@@ -55,7 +55,7 @@ func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, 
 // The old result, history and untaken events are deleted. Other starts refuse this option.
 //
 // A failed, canceled or terminated instance is never replaced. A failed run lists the event as untaken, and its
-// rewind delivers it. The others drop it, and "reprise failed-signals --events" has its data.
+// rewind delivers it. The others drop it, and "reprise unhandled" has its data.
 func ReplaceCompleted() ChildOption {
 	return childOption(func(s *childOptions) { s.replacesCompleted = true })
 }

@@ -14,9 +14,8 @@ import (
 // FailedSignals yields the kept signals whose operations have failed, of the entities whose ID begins with the prefix.
 // Those of one entity come together, the newest first. An error ends the loop.
 //
-// A failed signal from any sender is kept for 7 days. A purge of the entity and the deletion of its task hub delete
-// it earlier; the operation "delete" does not. The count of an entity includes older signals that are no longer
-// kept. It begins again when you dismiss them, or when none is left.
+// A failed signal from any sender is kept until you dismiss it, or purge the entity; the operation "delete" leaves it.
+// [Client.Unhandled] lists these together with everything else that needs a person.
 func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
 	return allFailed(func(cursor string) ([]history.FailedSignal, string, error) {
 		return c.FailedSignalsPage(ctx, prefix, cursor)
@@ -25,7 +24,7 @@ func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) i
 
 // DroppedEvents is like [Client.FailedSignals] for the events that found no open run.
 // Entity is the ID to which an event was sent, Operation its name, and Input its data. Nothing delivers
-// it later. It is kept for 7 days, unless you dismiss it or purge the ID.
+// it later. It is kept until you dismiss it or purge the ID.
 func (c *Client) DroppedEvents(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
 	return allFailed(func(cursor string) ([]history.FailedSignal, string, error) {
 		return c.DroppedEventsPage(ctx, prefix, cursor)

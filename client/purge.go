@@ -11,7 +11,8 @@ import (
 type PurgeOption func(*durabletask.PurgeInstancesRequest)
 
 // WithChildren also purges the sub-orchestrations that the instance has started, at any depth. Those that
-// have not ended stay, with all below them. So do detached ones, and those from before the instance continued as new.
+// have not ended stay, with all below them. So do detached ones. It includes those of the runs that the
+// instance has replaced, and those whose parent is gone.
 func WithChildren() PurgeOption {
 	return func(r *durabletask.PurgeInstancesRequest) { r.Recursive = true }
 }

@@ -78,7 +78,7 @@ func AsNew(id history.InstanceID) RestartOption {
 //
 // The new instance replaces the old one, whose result is deleted. So is its history, unless it has
 // steps to check. [AsNew] keeps the old one. The new instance gets none of its messages: send them again,
-// with new message IDs.
+// with their old message IDs or new ones.
 // The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
 func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...RestartOption) (history.InstanceID, error) {

@@ -18,10 +18,12 @@ type FailedSignalsQuery struct {
 	Token string
 	// Events lists the dropped events instead.
 	Events bool
+
+	unread, exact bool // as in [leader.FailedSignalsRequest]
 }
 
-// FailedSignalsList is a page of the answer, by partition and entity. It has all kept signals of its entities, and
-// those of one entity the newest first.
+// FailedSignalsList is a page of the answer, by partition and entity. The signals of one entity come together,
+// the newest first.
 type FailedSignalsList struct {
 	Signals []history.FailedSignal
 	// Token asks for the next page, which may be empty. The last page has no token.
@@ -39,11 +41,12 @@ func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list Fa
 		return list, err
 	}
 	size := 0
+	only, known := n.router.PartitionOf(leader.InstanceRef{Hub: q.Hub, ID: q.Prefix})
 	for _, p := range parts { // by ID
-		if p.ID < at.partition {
+		if p.ID < at.partition || q.exact && known && p.ID != only {
 			continue
 		}
-		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events}
+		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events, Unread: q.unread, Exact: q.exact}
 		if p.ID == at.partition {
 			req.After = at.after
 		}
@@ -69,8 +72,11 @@ func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list Fa
 
 // DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
 // of an orchestration. It returns when that is committed.
-// Errors: [ErrUnavailable], [leader.ErrInvalid].
+// Errors: [ErrUnavailable], [ErrNeedsUpgrade], [leader.ErrInvalid].
 func (n *Node) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
+	if req.Unread && n.layouts.FormatLevel() < history.UnhandledLevel {
+		return fmt.Errorf("%w before it can dismiss unread events", ErrNeedsUpgrade)
+	}
 	_, err := route.Dismiss.Invoke(ctx, n.router, req)
 	return err
 }

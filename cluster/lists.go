@@ -31,6 +31,8 @@ type InstancesQuery struct {
 	Limit int
 	// Cursor is the one of the page before; empty for the first page.
 	Cursor string
+
+	below history.InstanceID // see [partition.Search]
 }
 
 // InstancesList is a page of the answer, newest first.
@@ -64,7 +66,7 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 		},
 		read: func(part uint32, after place, limit int) ([]*leader.Instance, place, bool, error) {
 			page, err := route.Instances.Read(ctx, n.router, leader.InstancesRequest{
-				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads,
+				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
 			})
 			return page.Instances, place{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},
@@ -298,4 +300,13 @@ func filterHash(hub history.TaskHub, f history.Filter) uint64 {
 func (n *Node) listForTrees(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (family.Page, error) {
 	list, err := n.Instances(ctx, InstancesQuery{Hub: hub, Filter: filter, Cursor: cursor, Limit: maxListPage})
 	return family.Page{Instances: list.Instances, Cursor: list.Cursor, Incomplete: list.Incomplete}, err
+}
+
+// listBelow is [family.Trees].ListBelow.
+func (n *Node) listBelow(ctx context.Context, of leader.InstanceRef, created history.Period, cursor string) (family.Page, error) {
+	if n.layouts.FormatLevel() < history.UnhandledLevel { // no run knows its ancestors, and older leaders would list all runs
+		return family.Page{}, nil
+	}
+	list, err := n.Instances(ctx, InstancesQuery{Hub: of.Hub, Filter: history.Filter{Created: created}, Cursor: cursor, Limit: maxListPage, below: of.ID})
+	return family.Page{Instances: list.Instances, Cursor: list.Cursor}, err
 }

@@ -402,7 +402,7 @@ func (n *Node) connect() {
 		Isolated: n.access.Isolates,
 		AskAll:   n.askAll, FollowRevocations: n.followRevocations,
 	})
-	n.trees = &family.Trees{Reader: n, List: n.listForTrees, Router: n.router}
+	n.trees = &family.Trees{Reader: n, List: n.listForTrees, ListBelow: n.listBelow, Router: n.router}
 	n.admission = admission.New(n.self, n.rpc, n.router, n.layouts)
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.bindingOrchestration, n.bindingEntity)
 	n.goCode.Replays = n.memory.Replays

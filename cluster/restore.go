@@ -57,9 +57,6 @@ type Restored struct {
 	Rows, Bytes uint64
 	// Partitions is how many the new cluster has.
 	Partitions int
-	// DroppedSignals counts the failed signals that are gone, because merged partitions had more than one
-	// partition keeps. They are the oldest ones.
-	DroppedSignals int64
 }
 
 // Restore makes the data directory of a node from a backup. When the node starts, it is a new, paused

@@ -123,7 +123,8 @@ func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error
 
 // Purge deletes an orchestration that has ended, or an entity that is not in use, and returns how many
 // instances it has deleted. With children, it first deletes the sub-orchestrations that the instance has
-// started, at any depth. Those that have not ended stay, with their own.
+// started, at any depth, also below runs that are gone, and those of the runs that it has replaced.
+// Those that have not ended stay, with their own.
 //
 // The children come first, so that a repeated request finds those that are left. Each has an identity that
 // belongs to the request, so the number is right even then. Errors: [ErrNeedsUpgrade], and those of

@@ -148,16 +148,14 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planDrain(ctx, v)
 	case v.query.Has("job"):
 		return planStopJob(ctx, v)
+	case v.Get("action") == "dismiss":
+		return planDismiss(ctx, v)
 	case !v.query.Has("id"):
 		return planJob(ctx, v)
 	case v.Get("action") == string(history.RetryNow): // an entity may be held, too
 		return planRetry(ctx, v)
-	case v.Get("action") == "checked":
-		return planChecked(ctx, v)
 	case v.id().IsEntity():
 		return planEntity(ctx, v)
-	case v.Get("action") == "dismiss":
-		return planDismissEvents(ctx, v)
 	}
 	return planInstance(ctx, v)
 }

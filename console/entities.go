@@ -72,11 +72,8 @@ func loadEntity(ctx context.Context, v *visit) (_ any, err error) {
 	return e, err
 }
 
-// planEntity plans a signal, a call, the failure of an operation, or the dismissal of failed signals.
+// planEntity plans a signal, a call, or the failure of an operation.
 func planEntity(ctx context.Context, v *visit) (*plan, error) {
-	if v.Get("action") == "dismiss" {
-		return planDismiss(ctx, v)
-	}
 	if v.Get("action") == string(history.LetFail) {
 		return planLetOperationFail(ctx, v)
 	}

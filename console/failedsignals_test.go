@@ -20,7 +20,7 @@ func TestFailedSignalsAndCalls(t *testing.T) {
 		fail := func() { s.must(s.client.SignalEntity(s.t.Context(), "@board@1", "erase", []byte(`"<blink>"`))) }
 		fail()
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, `A signal to entity "board" has failed`)
-		s.expect(s.ask("failed-signals?hub=shop", nil), http.StatusOK, `"<blink>"`)
+		s.expect(s.ask("unhandled?hub=shop&kind=signal", nil), http.StatusOK, `"<blink>"`)
 		s.expect(s.ask("entity?hub=shop&id=@board@1", nil), http.StatusOK, evil)
 		s.crawl()
 
@@ -30,10 +30,10 @@ func TestFailedSignalsAndCalls(t *testing.T) {
 			s.expect(s.ask("act", form), http.StatusOK, want)
 		}
 
-		form := s.dialog("id=@board@1&action=dismiss", "Deletes 1 failed signal")
+		form := s.dialog("id=@board@1&action=dismiss", "Deletes 1 item")
 		fail()
 		s.expect(s.ask("act", form), http.StatusConflict, "has changed")
-		s.confirm(s.dialog("id=@board@1&action=dismiss", "Deletes 2 failed signals"), "It has no state")
+		s.confirm(s.dialog("id=@board@1&action=dismiss", "Deletes 2 items"), "It has no state")
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "Nothing needs you")
 	})
 }
@@ -49,14 +49,15 @@ func TestDroppedEvents(t *testing.T) {
 		s := &site{t, c.InTaskHub("shop"), mux}
 		s.start("sender", `"nobody"`)
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "An event has found no open run")
-		list := s.ask("failed-signals?hub=shop&events=1", nil)
+		list := s.ask("unhandled?hub=shop", nil)
 		s.expect(list, http.StatusOK, "no run had the ID")
-		link := regexp.MustCompile(`act\?([^"]*)">Dismiss`).FindStringSubmatch(list.Body.String())
+		link := regexp.MustCompile(`act\?([^"]*)">Dismiss…`).FindStringSubmatch(list.Body.String())
 		if link == nil {
 			t.Fatalf("no link dismisses the event:\n%s", list.Body)
 		}
+		s.dialog("action=dismiss&kind=event&prefix=no", "No longer listed for nobody")
 		s.expect(s.ask("act?hub=shop&id=nobody&action=dismiss&until=soon", nil), http.StatusBadRequest, "until")
-		s.confirm(s.dialog(html.UnescapeString(link[1]), "Deletes this event"), "No dropped events")
+		s.confirm(s.dialog(html.UnescapeString(link[1]), "Deletes 1 item"), "They stay here until you dismiss them")
 		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "Nothing needs you")
 	})
 }

@@ -134,23 +134,3 @@ func planRetry(ctx context.Context, v *visit) (*plan, error) {
 	p.Preview, err = v.client.PreviewRetry(ctx, v.id(), int32(task))
 	return p, err
 }
-
-// planChecked plans to dismiss the steps to check that the dialog shows.
-func planChecked(ctx context.Context, v *visit) (*plan, error) {
-	in, err := v.client.Status(ctx, v.id())
-	if err != nil {
-		return nil, err
-	}
-	until := history.LastListed(in.ToCheck)
-	p := &plan{Verb: "Dismiss steps to check", Subject: v.Get("id"), Back: v.Of(v.id()), Danger: true, Seen: iso(until)}
-	if len(in.ToCheck) == 0 {
-		p.Refusal = "It has no steps to check."
-		return p, nil
-	}
-	for _, step := range in.ToCheck {
-		p.Consequences = append(p.Consequences, "No longer listed: "+step.String()+".")
-	}
-	p.Consequences = append(p.Consequences, "Earlier executions that were kept for these steps are deleted. Retention no longer spares the run.")
-	p.do = func() (string, error) { return p.Back, v.client.DismissChecks(ctx, v.id(), until) }
-	return p, nil
-}

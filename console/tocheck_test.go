@@ -52,10 +52,10 @@ func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
 		s.must(err)
 		s.expect(s.ask(approval, nil), http.StatusOK, "See its history")
 		s.expect(s.ask(approval, nil), http.StatusOK, "Idempotency key <code>shop/o1/")
-		early := s.dialog("id=o1&action=checked", "No longer listed: the outcome of activity")
+		early := s.dialog("id=o1&action=dismiss&kind=check", "(the outcome of activity")
 		time.Sleep(time.Minute) // simulated; the run lists another step
 		s.expect(s.ask("act", early), http.StatusConflict, "has changed since you opened the page")
-		s.confirm(s.dialog("id=o1&action=checked", "No longer listed"), "o1")
-		s.dialog("id=o1&action=checked", "It has no steps to check.")
+		s.confirm(s.dialog("id=o1&action=dismiss&kind=check", "No longer listed"), "o1")
+		s.dialog("id=o1&action=dismiss&kind=check", "There is nothing to dismiss.")
 	})
 }

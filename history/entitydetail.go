@@ -18,8 +18,7 @@ type EntityDetail struct {
 	QueueLength, ScheduledCount int64
 	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all.
 	Incomplete bool
-	// Failed has the kept signals whose operations have failed, the newest first. FailedCount includes older
-	// ones that are not kept. It begins again when none is kept.
+	// Failed has up to 100 signals whose operations have failed, the newest first. FailedCount includes the older ones.
 	Failed      []FailedSignal
 	FailedCount int64
 	// Parked says why the entity runs no operations. It is empty if the entity is not parked.

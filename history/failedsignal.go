@@ -1,35 +1,78 @@
 package history
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
-// FailedSignal is a signal whose operation has failed. Nobody waits for the outcome of a signal, so the cluster
-// keeps the recent failures for people.
-//
-// It also describes a dropped event, which found no open run. Entity is then the ID to which it was sent, Operation its
-// name, and Input its data.
-type FailedSignal struct {
-	Entity    InstanceID
+// Unhandled is something that the cluster has accepted, and that no code has dealt with. It stays until somebody
+// dismisses it or purges its ID, and counts as stored bytes of its task hub.
+type Unhandled struct {
+	// Entity is the ID of the entity or the orchestration.
+	Entity InstanceID
+	// Operation is the name of the operation, the event or the step.
 	Operation string
-	Time      time.Time // when the operation ran
-	// Input has the first [MaxFailedInputBytes] of the input. InputBytes is the size of the whole input.
+	// Time is since when it needs a person.
+	Time time.Time
+	// Input is the input of a signal, or the data of an event. InputBytes is its whole size.
 	Input      Payload
 	InputBytes int
-	// Failure is the error. Of a very large one, only the type, the code and shortened texts are kept.
+	// Failure is the error of a signal, or says what has happened. Of a very large one, only the type, the code and
+	// shortened texts are kept.
 	Failure *Failure
+	Kind    UnhandledKind `msgpack:",omitempty"`
+	// More is set in an item without a name, which stands for so many that their run only counts.
+	More int64 `msgpack:",omitempty"`
 }
 
-// InputIsCut reports whether Input is only the beginning of the input.
-func (f FailedSignal) InputIsCut() bool { return len(f.Input) < f.InputBytes }
+// FailedSignal is an [Unhandled] signal or a dropped event.
+type FailedSignal = Unhandled
 
-// MaxFailedInputBytes is how much of its input a [FailedSignal] keeps.
+// InputIsCut reports whether Input is not the whole input.
+func (f Unhandled) InputIsCut() bool { return len(f.Input) < f.InputBytes }
+
+// MaxFailedInputBytes is how much of an input an [EntityDetail] shows, and how much a cluster keeps below [UnhandledLevel].
 const MaxFailedInputBytes = 128 << 10
 
-// FailedSignalAge is how long a [FailedSignal] is kept, at most.
-const FailedSignalAge = 7 * 24 * time.Hour
+// UnhandledLevel is the format level from which nothing [Unhandled] is deleted to make room, and unread events keep their run.
+const UnhandledLevel = 8
 
-// TroubleSignal is the kind of a [Trouble] with failed signals. Its count is that of the signals.
-const TroubleSignal = "signal"
+// UnhandledKind says what an [Unhandled] is. It is also the kind of its [Trouble].
+type UnhandledKind string
 
-// TroubleEvent is the kind of a [Trouble] with dropped events. Its count is that of the events, and its example is an ID
-// that may have no run.
-const TroubleEvent = "event"
+// The kinds of [Unhandled].
+const (
+	UnhandledSignal UnhandledKind = TroubleSignal  // a signal whose operation has failed
+	UnhandledEvent  UnhandledKind = TroubleEvent   // a dropped event, which has found no open run, or a detached start whose ID was in use
+	UnhandledUnread UnhandledKind = TroubleUnread  // an event that an ended run has not read
+	UnhandledCheck  UnhandledKind = TroubleToCheck // a [StepToCheck]
+)
+
+// UnhandledKinds returns all kinds, in the order of the list.
+func UnhandledKinds() []UnhandledKind {
+	return []UnhandledKind{UnhandledCheck, UnhandledUnread, UnhandledEvent, UnhandledSignal}
+}
+
+// Check returns an error for an unknown kind.
+func (k UnhandledKind) Check() error {
+	if !slices.Contains(UnhandledKinds(), k) {
+		return fmt.Errorf("%q is no kind of unhandled item; use check, unread, event or signal", Shorten(string(k), 100))
+	}
+	return nil
+}
+
+// UnhandledFilter selects [Unhandled] items. The zero value selects all.
+type UnhandledFilter struct {
+	Kinds    []UnhandledKind // one of these
+	ID       InstanceID
+	IDPrefix InstanceID
+	Until    time.Time // the latest Time
+}
+
+// The kinds of a [Trouble] with unhandled messages.
+const (
+	TroubleSignal = "signal" // Count is that of the signals
+	TroubleEvent  = "event"  // Count is that of the events, and Example is an ID that may have no run
+	TroubleUnread = "unread" // Count is that of the runs
+)

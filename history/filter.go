@@ -21,7 +21,8 @@ type Filter struct {
 	// TopLevel selects only orchestrations whose parent is no orchestration.
 	TopLevel bool `json:",omitempty"` // cursors have a hash of the JSON, and must fit older releases
 	// WaitsFor is what it waits for: "event:NAME", "update:NAME", "activity:NAME", "entity:ID",
-	// "lock:ID", "child", "timer", "code", "capacity", "decision" or "resume". "check" selects those with a [StepToCheck].
+	// "lock:ID", "child", "timer", "code", "capacity", "decision" or "resume". "check" selects those with a [StepToCheck],
+	// and "unread" those that have ended with unread events.
 	WaitsFor string
 	// Failure selects only failed orchestrations whose failure mentions it; see [Failure.Mentions].
 	Failure string

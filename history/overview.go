@@ -49,7 +49,7 @@ const (
 	TroubleSkipped   = "skipped"   // orchestrations have skipped an event that did not fit, and still wait for it
 	TroubleHeld      = "held"      // work waits for a paused queue or a held limiter, which Name names
 	TroubleDropped   = "dropped"   // a release has dropped fields of entities' states, or of an activity's input
-	TroubleToCheck   = "check"     // orchestrations have named a [StepToCheck] in the last 7 days
+	TroubleToCheck   = "check"     // orchestrations have a [StepToCheck]
 	TroubleFailed    = "failed"    // orchestrations have failed
 	TroubleSuspended = "suspended" // orchestrations are suspended
 	TroubleUnchecked = "unchecked" // there were too many instances to look at each; they may all be well

@@ -23,7 +23,7 @@ type Untaken struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Outstanding is set in an [Episode] for a skipped event, until the code takes another one with its name.
 	Outstanding bool `json:"-" msgpack:"-"`
-	// Replaced is set if it came to an earlier run, which a start has replaced. Its data is gone.
+	// Replaced is set if it came to an earlier run, which a start has replaced. Its data is among the dropped events.
 	Replaced bool `json:"replaced,omitempty"`
 }
 

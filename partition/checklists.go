@@ -102,6 +102,11 @@ func (in *foundRows) checkListing(r Reader, want map[string]bool) error {
 	} else if day != "" {
 		want[string(waitKey(in.addr, rec, checkWait(day)))] = true
 	}
+	if rec.keepsUnread {
+		if want[string(waitKey(in.addr, rec, unreadWait))] = true; !rec.HasUnread() {
+			in.bad("stays for unread events, and has none")
+		}
+	}
 	if !rec.Listing.Stands() {
 		return nil
 	}

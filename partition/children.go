@@ -141,6 +141,9 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		note.Run = r.StartedAs().Short()
 	}
 	note.Generated = b.Generated && fx.again == nil
+	if !b.Detached {
+		note.Ancestors = r.ancestorsOfChild()
+	}
 	if r.Entity == nil {
 		note.Caller, note.Home = r.Writer, r.Home
 	}
@@ -149,7 +152,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
-	if note.InSaga || note.Undone != "" || note.QueueAge != 0 || note.Run != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
+	if len(note.Ancestors) > 0 || note.InSaga || note.Undone != "" || note.QueueAge != 0 || note.Run != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil || note.Generated {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

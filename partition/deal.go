@@ -142,9 +142,6 @@ func (d *Dealer) keyIn(partition uint32, key []byte) []byte {
 
 // Gatherer makes the rows of one new partition from the piles. It is not safe for concurrent use.
 type Gatherer struct {
-	// DroppedSignals counts the failed signals that were beyond the bounds of one partition.
-	DroppedSignals int64
-
 	partition uint32
 	ends      map[uint32]*LaneEnds // by old partition
 	emit      func(key, value []byte) error

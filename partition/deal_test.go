@@ -84,7 +84,7 @@ func (p slicePile) Insert(to uint32, key, value []byte) error {
 func (p slicePile) Append(to uint32, key, value []byte) error { return p.Insert(to, key, value) }
 
 // tryDeal deals out a store that has the rows of all partitions.
-func tryDeal(old *mapStore, from, to int) (dealt *mapStore, dropped int64, err error) {
+func tryDeal(old *mapStore, from, to int) (dealt *mapStore, err error) {
 	deal, pile, dealt := NewDeal(evenly(from), evenly(to)), slicePile{}, newMapStore()
 	var ends []*LaneEnds
 	for p := uint32(1); p <= uint32(from); p++ {
@@ -94,7 +94,7 @@ func tryDeal(old *mapStore, from, to int) (dealt *mapStore, dropped int64, err e
 			return true, errors.Join(d.Row(key, value), e.Add(key, value))
 		})
 		if err := errors.Join(err, d.Close()); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
 	err = CheckLaneEnds(ends)
@@ -112,14 +112,13 @@ func tryDeal(old *mapStore, from, to int) (dealt *mapStore, dropped int64, err e
 			err = errors.Join(err, g.Row(row[0], row[1]))
 		}
 		err = errors.Join(err, g.Close())
-		dropped += g.DroppedSignals
 	}
-	return dealt, dropped, err
+	return dealt, err
 }
 
-func mustDeal(t *testing.T, old *mapStore, from, to int) (dealt *mapStore, dropped int64) {
+func mustDeal(t *testing.T, old *mapStore, from, to int) *mapStore {
 	t.Helper()
-	dealt, dropped, err := tryDeal(old, from, to)
+	dealt, err := tryDeal(old, from, to)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +127,7 @@ func mustDeal(t *testing.T, old *mapStore, from, to int) (dealt *mapStore, dropp
 			t.Fatalf("partition %d: %v, %v", p+1, violations, err)
 		}
 	}
-	return dealt, dropped
+	return dealt
 }
 
 func eventTo(from, to history.InstanceID, name string, bytes int) *OutboxMessage {
@@ -164,7 +163,7 @@ func TestDealMessages(t *testing.T) {
 		1: "1>1#1 own-1, 1>1#2 own-2, 1>1#3 first, 1>1#4 other, 1>1#5 long, 1>1#6 last",
 		4: "1>2#1 own-1, 1>2#2 own-2, 1>3#1 first, 1>3#2 long, 1>3#3 last, 2>4#1 other",
 	} {
-		dealt, _ := mustDeal(t, twoWithMessages(), 2, n)
+		dealt := mustDeal(t, twoWithMessages(), 2, n)
 		var got []string
 		for from := uint32(1); from <= uint32(n); from++ {
 			lanes, err := ReadOutLanes(dealt, from)
@@ -197,7 +196,7 @@ func TestDealRefusesDamage(t *testing.T) {
 	} {
 		s := twoWithMessages()
 		damage(s)
-		if _, _, err := tryDeal(s, 2, 3); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := tryDeal(s, 2, 3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
@@ -230,7 +229,7 @@ func TestDealUnfinishedRows(t *testing.T) {
 	for _, row := range [][]byte{inboxKey(a, 1), historyKey(a, "x", 0), replyKey(updateKey(a, ByMinute, at(0), "r")), replyKey(updateKey(a, ByTime, at(0), "r"))} {
 		rows.Set(onlyAhead{s}, row, make([]byte, 2*rows.UnsplitBytes))
 	}
-	dealt, _ := mustDeal(t, s, 1, 3)
+	dealt := mustDeal(t, s, 1, 3)
 	if len(dealt.rows) != len(s.rows) {
 		t.Errorf("%d rows have become %d", len(s.rows), len(dealt.rows))
 	}
@@ -251,7 +250,7 @@ func TestDealMetaAndAnswers(t *testing.T) {
 		SetAnswer(s, NewAddress(p+1, "", ""), ByMinute, fmt.Sprint("purge-", p+1), at(1), Answer{Purged: 1})
 		SetAnswer(s, NewAddress(p+1, "", ""), ByMinute, "both", at(1), Answer{Purged: 1})
 	}
-	dealt, _ := mustDeal(t, s, 2, 3)
+	dealt := mustDeal(t, s, 2, 3)
 	for p, want := range map[uint32]struct {
 		meta    Meta
 		answers string
@@ -281,12 +280,11 @@ func TestDealFailedSignals(t *testing.T) {
 	for _, c := range []struct {
 		what                      string
 		entities, each, bytes, to int
-		drops                     bool
 	}{
-		{"more partitions", 12, 3, 0, 5, false},
-		{"one partition", 12, 3, 0, 1, false},
-		{"too many", 12, maxFailedOfEntity + 5, 0, 1, true},
-		{"too large", 8, (3 << 20) / history.MaxFailedInputBytes, history.MaxFailedInputBytes, 1, true},
+		{"more partitions", 12, 3, 0, 5},
+		{"one partition", 12, 3, 0, 1},
+		{"more than one log took", 12, maxFailedOfEntity + 5, 0, 1},
+		{"larger than one log was", 8, (3 << 20) / history.MaxFailedInputBytes, history.MaxFailedInputBytes, 1},
 	} {
 		s := newMapStore()
 		var all []Address
@@ -298,22 +296,22 @@ func TestDealFailedSignals(t *testing.T) {
 				failed[n] = history.FailedSignal{Operation: fmt.Sprint(n), Time: at(float64(i)), Input: make(history.Payload, c.bytes), Failure: &history.Failure{Message: "no"}}
 			}
 			other := NewAddress(evenly(2)(history.SlotOf("other", all[i].ID)), "other", all[i].ID)
-			if err := errors.Join(KeepFailedSignals(s, all[i], failed), KeepFailedSignals(s, other, failed[:1])); err != nil {
+			if err := errors.Join(KeepFailedSignals(s, all[i], failed, 0), KeepFailedSignals(s, other, failed[:1], 0)); err != nil {
 				t.Fatal(err)
 			}
+			if i%3 == 0 { // it has rows of both forms
+				if err := KeepFailedSignals(s, all[i], failed[:2], 1<<24); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-		dealt, dropped := mustDeal(t, s, 2, c.to)
-		missing, older := 0, false
+		dealt := mustDeal(t, s, 2, c.to)
 		for _, a := range all {
 			was, counted, err1 := ReadFailedSignals(s, a)
 			is, counts, err2 := ReadFailedSignals(dealt, NewAddress(evenly(c.to)(history.SlotOf(a.Hub, a.ID)), a.Hub, a.ID))
-			if err := errors.Join(err1, err2); err != nil || len(is) > 0 && (counts != counted || !reflect.DeepEqual(is, was[:len(is)])) || older && len(is) < len(was) {
+			if err := errors.Join(err1, err2); err != nil || counts != counted || !reflect.DeepEqual(is, was) {
 				t.Errorf("%s: %s had %d signals of %d, and has %d of %d: %v", c.what, a, len(was), counted, len(is), counts, err)
 			}
-			missing, older = missing+len(was)-len(is), older || len(is) > 0
-		}
-		if dropped != int64(missing) || dropped > 0 != c.drops {
-			t.Errorf("%s: %d signals are missing, and %d were dropped", c.what, missing, dropped)
 		}
 	}
 }
@@ -325,11 +323,11 @@ func TestDealDroppedEvents(t *testing.T) {
 		return NewAddress(evenly(partitions)(history.SlotOf("default", id)), "default", id)
 	}
 	for i := range 20 {
-		if err := KeepFailedSignals(s, in(2, i), event); err != nil {
+		if err := KeepFailedSignals(s, in(2, i), event, 1<<24); err != nil {
 			t.Fatal(err)
 		}
 	}
-	dealt, _ := mustDeal(t, s, 2, 5)
+	dealt := mustDeal(t, s, 2, 5)
 	for i := range 20 {
 		if kept, _, err := ReadFailedSignals(dealt, in(5, i)); err != nil || len(kept) != 1 {
 			t.Errorf("%s has %d events: %v", in(5, i), len(kept), err)
@@ -348,7 +346,7 @@ func TestDealUsedIDs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dealt, _ := mustDeal(t, s, 2, 5)
+	dealt := mustDeal(t, s, 2, 5)
 	for i := range 20 {
 		a := in(5, i)
 		past, err := ReadPast(dealt, secret, a, nil)
@@ -366,7 +364,7 @@ func TestDealManyLists(t *testing.T) {
 		r := &Record{Name: fmt.Sprint("name-", i%(maxDealtTallies+1)), Listing: ListingOf(history.Completed, false), Bytes: 10}
 		s.rows[string(a.RecordKey())], s.rows[string(listKey(a, r, r.Listing))] = r.Encode(), rows.EmptyValue
 	}
-	dealt, _, err := tryDeal(s, 1, 2)
+	dealt, err := tryDeal(s, 1, 2)
 	var sum Tally
 	for p := range uint32(2) {
 		err = errors.Join(err, ReadTallies(dealt, p+1, "", func(_ List, t Tally) (bool, error) { sum = sum.Plus(t); return true, nil }))

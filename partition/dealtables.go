@@ -60,7 +60,7 @@ func dealingOf(t Table) dealing {
 	case rows.TableDropped:
 		return dealing{slot: slotOfEntity}
 	case TableFailedSignals:
-		return dealing{deal: (*Dealer).dealFailed, gather: gatherFailed}
+		return dealing{slot: slotOfFailed, deal: (*Dealer).dealFailed, gather: joinWith(joinFailedLogs)}
 
 	case TableInstances:
 		return dealing{slot: slotAtFront, deal: (*Dealer).dealRecord}

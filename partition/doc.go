@@ -31,7 +31,7 @@
 //	entities    the entities of a task hub by ID, for lists
 //	states      the states of entities
 //	signals     operations of entities that are not due yet
-//	failed      signals to entities whose operation has failed
+//	failed      signals to entities whose operation has failed, and dropped events
 //	ready       instances with stored messages whose turn can run
 //	timers      everything that becomes due, by time
 //	parked      instances that cannot run on until something changes, by cause and name

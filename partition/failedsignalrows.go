@@ -16,7 +16,8 @@ import (
 const (
 	failedLogRow    = 0 // a [failedLog]
 	failedEntityRow = 1 // then the ID: a [failedEntity]
-	failedSignalRow = 2 // then the number: a [history.FailedSignal]
+	failedSignalRow = 2 // then the number: a [history.FailedSignal] from below [history.UnhandledLevel]
+	failedOwnRow    = 3 // then the ID and a number: a [history.FailedSignal], in pieces
 )
 
 // failedLog sums up the failed signals of a task hub in a partition. It has a row while there are any.
@@ -24,14 +25,29 @@ type failedLog struct {
 	prefix []byte // of all keys; not stored
 	// first is at most the lowest number of a signal. Reading on from there avoids the traces of deleted rows.
 	first, next    uint64
-	signals, bytes int64
+	signals, bytes int64 // of the rows that the log numbers
+	ownBytes       int64 // of the rows under the IDs
 }
 
 // failedEntity lists the failed signals of an entity. It has a row while there are any.
 type failedEntity struct {
 	count int64        // includes those that were deleted because of a bound
 	last  string       // the operation and the error of the newest one, for people
-	kept  []keptSignal // oldest first
+	kept  []keptSignal // those that the log numbers, oldest first
+	// Its own rows are newer than these. They have the numbers first ≤ n < next.
+	first, next uint64
+	ownBytes    int64
+	oldestOwn   time.Time
+}
+
+// size returns how many signals are kept.
+func (of *failedEntity) size() int64 { return int64(len(of.kept)) + int64(of.next-of.first) }
+
+func (of *failedEntity) oldest() time.Time {
+	if len(of.kept) > 0 {
+		return of.kept[0].time
+	}
+	return of.oldestOwn
 }
 
 type keptSignal struct {
@@ -71,6 +87,16 @@ func (l *failedLog) signalKey(number uint64) []byte {
 	return binary.BigEndian.AppendUint64(l.key(failedSignalRow), number)
 }
 
+func (l *failedLog) ownPrefix(id history.InstanceID) []byte {
+	return append(append(l.key(failedOwnRow), id...), 0)
+}
+
+func (l *failedLog) ownKey(id history.InstanceID, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(l.ownPrefix(id), number)
+}
+
+func (l *failedLog) isEmpty() bool { return l.signals == 0 && l.ownBytes == 0 }
+
 // readFailedOf reads the rows that change when an entity gets or loses a failed signal.
 func readFailedOf(r Reader, a Address) (*failedLog, *failedEntity, error) {
 	log, err := readFailedLog(r, a.Partition, logOf(a))
@@ -95,13 +121,17 @@ func readFailedLog(r Reader, partition uint32, hub history.TaskHub) (*failedLog,
 }
 
 func (l *failedLog) write(s Store) {
-	if l.signals == 0 {
+	if l.isEmpty() {
 		s.Delete(l.key(failedLogRow))
 		return
 	}
-	c := pack.NewRecord(32, 4)
+	s.Set(l.key(failedLogRow), l.encode())
+}
+
+func (l *failedLog) encode() []byte {
+	c := pack.NewRecord(32, pack.Count(4, l.ownBytes > 0))
 	l.fields(c)
-	s.Set(l.key(failedLogRow), c.W.Bytes())
+	return c.W.Bytes()
 }
 
 func (l *failedLog) decode(value []byte) error {
@@ -115,6 +145,7 @@ func (l *failedLog) fields(c *pack.Codec) {
 	pack.Number(c, &l.next)
 	pack.Number(c, &l.signals)
 	pack.Number(c, &l.bytes)
+	pack.Number(c, &l.ownBytes)
 }
 
 // readEntity returns an empty list if there is no row.
@@ -151,20 +182,25 @@ func (l *failedLog) scanEntities(r Reader, prefix, behind history.InstanceID, fn
 }
 
 func (l *failedLog) writeEntity(s Store, id history.InstanceID, of *failedEntity) {
-	if len(of.kept) == 0 {
+	if of.size() == 0 {
 		s.Delete(l.entityKey(id))
 		return
 	}
-	c := pack.NewRecord(32+len(of.last)+24*len(of.kept), 3)
+	s.Set(l.entityKey(id), of.encode())
+}
+
+func (of *failedEntity) encode() []byte {
+	own := of.next > of.first
+	c := pack.NewRecord(64+len(of.last)+24*len(of.kept), pack.Count(3, own, own, own, own))
 	of.fields(c)
-	s.Set(l.entityKey(id), c.W.Bytes())
+	return c.W.Bytes()
 }
 
 func decodeFailedEntity(value []byte) (*failedEntity, error) {
 	of := &failedEntity{}
 	c := pack.OpenRecord(value)
 	of.fields(c)
-	if len(of.kept) == 0 {
+	if of.size() <= 0 {
 		c.R.Fail("an entity with failed signals lists none")
 	}
 	return of, c.Close()
@@ -192,6 +228,10 @@ func (of *failedEntity) fields(c *pack.Codec) {
 		c.Time(&of.kept[i].time)
 	}
 	c.Left = left
+	pack.Number(c, &of.first)
+	pack.Number(c, &of.next)
+	pack.Number(c, &of.ownBytes)
+	c.Time(&of.oldestOwn)
 }
 
 func (of *failedEntity) bytes() (sum int64) {
@@ -236,15 +276,26 @@ func describeFailed(key, value []byte) (string, error) {
 		}
 		var l failedLog
 		err := l.decode(value)
-		return fmt.Sprintf("%s: first=%d next=%d signals=%d bytes=%d", text, l.first, l.next, l.signals, l.bytes), err
+		if l.signals == 0 {
+			return fmt.Sprintf("%s: bytes=%d", text, l.ownBytes), err
+		}
+		return fmt.Sprintf("%s: first=%d next=%d signals=%d bytes=%d", text, l.first, l.next, l.signals, l.bytes+l.ownBytes), err
 	case len(rest) > 2 && rest[0] == failedEntityRow:
 		if text += "/" + string(rest[1:len(rest)-1]); value == nil {
 			return text, nil
 		}
 		of, err := decodeFailedEntity(value)
-		return fmt.Sprintf("%s: count=%d kept=%d", text, of.count, len(of.kept)), err
-	case len(rest) == 9 && rest[0] == failedSignalRow:
-		if text += fmt.Sprintf(" #%d", binary.BigEndian.Uint64(rest[1:])); value == nil {
+		return fmt.Sprintf("%s: count=%d kept=%d", text, of.count, of.size()), err
+	case len(rest) == 9 && rest[0] == failedSignalRow, len(rest) > 12 && rest[0] == failedOwnRow:
+		if rest[0] == failedSignalRow {
+			text += fmt.Sprintf(" #%d", binary.BigEndian.Uint64(rest[1:]))
+		} else if text += fmt.Sprintf("/%s #%x", rest[1:len(rest)-11], binary.BigEndian.Uint64(rest[len(rest)-10:])); len(value) >= rows.PieceHeader {
+			if pieces := binary.BigEndian.Uint16(value[2:]); pieces > 1 {
+				return fmt.Sprintf("%s: one of %d pieces", text, pieces), nil
+			}
+			value = value[rows.PieceHeader:]
+		}
+		if value == nil {
 			return text, nil
 		}
 		f, err := decodeFailedSignal(value)

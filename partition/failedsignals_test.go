@@ -30,14 +30,26 @@ func (s failedStore) must(err error) {
 	}
 }
 
-// fail keeps n signals with the operations "0", "1" and so on.
+// fail keeps n signals with the operations "0", "1" and so on, as a cluster does below [history.UnhandledLevel].
 func (s failedStore) fail(a Address, when time.Time, n, inputBytes int) {
+	s.t.Helper()
+	s.failFrom(0, a, when, n, inputBytes)
+}
+
+func (s failedStore) dismiss(a Address, until time.Time) (more bool) {
+	s.t.Helper()
+	more, err := DismissFailedSignals(s, a, until)
+	s.must(err)
+	return more
+}
+
+func (s failedStore) failFrom(first uint64, a Address, when time.Time, n, inputBytes int) {
 	s.t.Helper()
 	var all []history.FailedSignal
 	for i := range n {
 		all = append(all, history.FailedSignal{Operation: fmt.Sprint(i), Time: when, Input: make(history.Payload, inputBytes), Failure: &history.Failure{Message: "no"}})
 	}
-	s.must(KeepFailedSignals(s, a, all))
+	s.must(KeepFailedSignals(s, a, all, first))
 }
 
 func (s failedStore) expect(a Address, kept int, count int64) []history.FailedSignal {
@@ -64,7 +76,7 @@ func TestDroppedEventsPushNoSignalOut(t *testing.T) {
 	s.expect(order(1), 0, 0)
 }
 
-func TestFailedSignalsAreBounded(t *testing.T) {
+func TestFailedSignalsAreBoundedBelowTheirLevel(t *testing.T) {
 	s := failedStore{newMapStore(), t}
 	quiet, noisy, other := failedEntityAt("h", "quiet"), failedEntityAt("h", "noisy"), failedEntityAt("other", 0)
 	s.fail(other, at(0), 1, 1)
@@ -96,7 +108,7 @@ func TestFailedSignalsAreBounded(t *testing.T) {
 func TestFailedSignalWithLargeError(t *testing.T) {
 	s, a := failedStore{newMapStore(), t}, failedEntityAt("h", 0)
 	large := &history.Failure{Code: "shop.no", Message: strings.Repeat("ü", 30_000), Data: make(history.Payload, 1<<20)}
-	s.must(KeepFailedSignals(s, a, []history.FailedSignal{{Operation: "op", Time: at(1), Failure: large}}))
+	s.must(KeepFailedSignals(s, a, []history.FailedSignal{{Operation: "op", Time: at(1), Failure: large}}, 1))
 	if f := s.expect(a, 1, 1)[0]; f.Input != nil || f.Failure.Code != "shop.no" || f.Failure.Bytes() > maxKeptFailureBytes || !strings.HasSuffix(f.Failure.Message, "ü…") {
 		t.Errorf("kept input %q, code %q, %d bytes", f.Input, f.Failure.Code, f.Failure.Bytes())
 	}
@@ -107,16 +119,21 @@ func TestFailedSignalsLeaveNoRows(t *testing.T) {
 	s.fail(a, at(1), 120, 1)
 	s.fail(b, at(2), 70, 1)
 	s.fail(a, at(3), 2, 1)
-	s.must(DismissFailedSignals(s, a, at(0)))
-	s.expect(a, 100, 122)
-	s.must(DismissFailedSignals(s, a, at(1)))
-	s.expect(a, 2, 2)
-	for _, want := range []struct{ until, oldest time.Time }{{at(1), at(2)}, {at(2), at(2)}, {at(2), at(3)}, {at(3), time.Time{}}} {
-		oldest, err := ExpireFailedSignals(s, 7, "h", want.until)
-		if s.must(err); !oldest.Equal(want.oldest) {
-			t.Errorf("after those until %v, the oldest is of %v, want %v", want.until, oldest, want.oldest)
-		}
+	s.failFrom(1<<24, a, at(4), dismissedAtOnce, 1)
+	s.failFrom(1<<25, a, at(5), 1, 1<<20)
+	s.failFrom(1<<25, a, at(6), 3, 1)
+	s.failFrom(1<<25, b, at(6), 1, 1<<20)
+	s.dismiss(a, at(0))
+	s.expect(a, 100, 126+dismissedAtOnce)
+	s.dismiss(a, at(1))
+	s.expect(a, 100, 6+dismissedAtOnce)
+	if !s.dismiss(a, at(5)) || s.dismiss(a, at(5)) {
+		t.Error("want two steps for so many signals")
 	}
+	s.expect(a, 3, 3)
+	s.dismiss(a, at(6))
+	_, err := PurgeFailedSignals(s, b)
+	s.must(err)
 	if len(s.rows) > 0 {
 		t.Errorf("%d rows are left", len(s.rows))
 	}
@@ -125,6 +142,7 @@ func TestFailedSignalsLeaveNoRows(t *testing.T) {
 func TestCheckFindsLostRowsOfFailedSignals(t *testing.T) {
 	s := failedStore{newMapStore(), t}
 	s.fail(failedEntityAt("h", "a"), at(1), 2, 1)
+	s.failFrom(1<<24, failedEntityAt("h", "a"), at(2), 2, 1)
 	var keys []string
 	for key := range s.rows {
 		keys = append(keys, key)
@@ -143,10 +161,17 @@ func TestCheckFindsLostRowsOfFailedSignals(t *testing.T) {
 func withFailedSignalRows(rows map[string][2][]byte) map[string][2][]byte {
 	s, log := newMapStore(), &failedLog{prefix: failedPrefix(7, anEntity.Hub)}
 	failed := history.FailedSignal{Operation: "withdraw", Time: at(3), Input: history.Payload("42"), Failure: &history.Failure{Type: "error", Message: "no"}}
-	if err := KeepFailedSignals(s, anEntity, []history.FailedSignal{failed}); err != nil {
+	if err := KeepFailedSignals(s, anEntity, []history.FailedSignal{failed}, 0); err != nil {
 		panic(err)
 	}
 	for name, key := range map[string][]byte{"failed-log": log.key(failedLogRow), "failed-entity": log.entityKey(anEntity.ID), "failed-signal": log.signalKey(0)} {
+		rows[name] = [2][]byte{key, s.rows[string(key)]}
+	}
+	if err := KeepFailedSignals(s, anEntity, []history.FailedSignal{failed}, 1<<24); err != nil {
+		panic(err)
+	}
+	own := append(log.ownKey(anEntity.ID, 1<<24), 0, 0)
+	for name, key := range map[string][]byte{"failed-log-own": log.key(failedLogRow), "failed-entity-own": log.entityKey(anEntity.ID), "failed-own": own} {
 		rows[name] = [2][]byte{key, s.rows[string(key)]}
 	}
 	return rows

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// The index has a row for the parent and for each tag of a listed orchestration. The key has the task hub, the term
+// The index has a row for the parent, some ancestors and each tag of a listed orchestration. The key has the task hub, the term
 // and the [Position]. So the rows of a term have the order of the lists, and a search can go on in either of them.
 //
 // The rows follow from the record, and nothing counts them. So they are set and deleted without a read, whether
@@ -43,6 +43,9 @@ func (r *Record) terms() (all []term) {
 	}
 	if r.Parent != nil {
 		all = append(all, parentTerm(r.Parent.Instance))
+	}
+	for _, id := range r.Ancestors {
+		all = append(all, ancestorTerm(id))
 	}
 	switch {
 	case len(r.Tags) > maxIndexedTags:

@@ -65,6 +65,7 @@ func deleteAllButHistories(s Store, a Address, r *Record) error {
 	deleteCustomStatus(s, a, r)
 	reindex(s, a, r, r.terms(), nil)
 	listChecks(s, a, r, "")
+	releaseUnread(s, a, r)
 	if err := unlist(s, a, r); err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func endedKey(a Address, r *Record) []byte {
 // without reading its record.
 func endedValue(r *Record) []byte {
 	value := []byte{rows.EmptyValue[0], rows.EmptyValue[1], byte(r.Listing.Status())}
-	if r.KeptForCheck() {
+	if r.IsKept() {
 		return append(value, 1)
 	}
 	return value
@@ -157,6 +157,9 @@ func endedValue(r *Record) []byte {
 
 // writeRecord writes the record of an orchestration, and moves it to the right list.
 func writeRecord(s Store, a Address, r *Record) error {
+	if !r.Status.Ended() { // it may have been rewound
+		releaseUnread(s, a, r)
+	}
 	if r.Listing == ToBeListed {
 		reindex(s, a, r, nil, r.terms())
 	}
@@ -286,7 +289,7 @@ type Ended struct {
 	Address
 	Completed time.Time
 	Status    history.Status
-	Kept      bool // see [Record.KeptForCheck]
+	Kept      bool // see [Record.IsKept]
 }
 
 // ReadEnded calls fn with the instances of a task hub that ended at or after from and before to, the

@@ -43,7 +43,7 @@ func TestPurgedHashes(t *testing.T) {
 
 func TestDealPurgedHashes(t *testing.T) {
 	a := NewAddress(2, "default", idIn("a", 3, 3))
-	dealt, _ := mustDeal(t, withPurge(a, at(70)), 2, 3)
+	dealt := mustDeal(t, withPurge(a, at(70)), 2, 3)
 	a.Partition = 3
 	h, err := purged.Open(dealt, 3)
 	must(t, err)

@@ -18,6 +18,7 @@ import (
 type Receipt struct {
 	Sent time.Time // when the request was first sent
 	Answer
+	Sum []byte // the [EventSum] of an event with a message ID
 }
 
 const (
@@ -40,7 +41,7 @@ func receiptName(a Address, request string) []byte {
 
 // SetReceipt stores the receipt for a request at the time now.
 func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
-	c := pack.NewRecord(56, 4)
+	c := pack.NewRecord(72, pack.Count(4, len(r.Sum) > 0))
 	r.fields(c)
 	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), c.W.Bytes())
 }
@@ -93,6 +94,7 @@ func (x *Receipt) fields(c *pack.Codec) {
 	pack.Number(c, &x.Code)
 	pack.Text(c, &x.Execution)
 	c.Bool(&x.Started)
+	pack.Binary(c, &x.Sum)
 }
 
 // parseReceiptKey returns the day of a receipt, and what [receiptName] has returned.

@@ -66,7 +66,7 @@ func TestDealReplies(t *testing.T) {
 	for p := range uint32(2) {
 		keepReplyOf(t, s, NewAddress(p+1, "default", idIn("a", p+1, 2)), "m", at(1), rows.UnsplitBytes+1)
 	}
-	dealt, _ := mustDeal(t, s, 2, 1)
+	dealt := mustDeal(t, s, 2, 1)
 	u := keepReplyOf(t, dealt, NewAddress(1, "default", idIn("a", 2, 2)), "m", at(1), 0)
 	if all, _, err := readKeptReply(dealt, repliesOfDay(1, dayOf(at(1)))); err != nil || len(u.Result) != rows.UnsplitBytes+1 || all.bytes != 2*len(u.Result) {
 		t.Errorf("the reply has %d bytes, and the day %d; %v", len(u.Result), all.bytes, err)

@@ -20,6 +20,8 @@ type Search struct {
 	Partition uint32
 	Hub       history.TaskHub
 	Filter    history.Filter
+	// Below selects only orchestrations that have it among their [Record].Ancestors. Only [Search.Find] knows it.
+	Below history.InstanceID
 	// After is where an earlier search stopped. Its zero value is the beginning.
 	After Position
 	// MaxRows bounds how many orchestrations the search looks at.
@@ -47,8 +49,8 @@ func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Po
 
 // listSources returns the lists that can have orchestrations that fit.
 func (q Search) listSources(r Reader, wait history.Wait) (all sources, err error) {
-	if wait.Kind == history.WaitsForCheck {
-		err = readCheckDays(r, q.Partition, q.Hub, "", func(w countedWait) error { return q.add(r, &all, q.waitSource(w.Wait, w.rows)) })
+	if wait.Kind.WaitsForDismissal() {
+		err = readToDismiss(r, q.Partition, q.Hub, wait.Kind, func(w countedWait) error { return q.add(r, &all, q.waitSource(w.Wait, w.rows)) })
 		return all, err
 	}
 	if wait != (history.Wait{}) {
@@ -208,11 +210,11 @@ func (q Search) match(r Reader, a Address, rec *Record, where func(map[string]st
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", a, err)
 	}
-	if value == nil || !rec.fits(&q.Filter) || !where(rec.Tags) {
+	if value == nil || !rec.fits(&q.Filter) || !where(rec.Tags) || q.Below != "" && !slices.Contains(rec.Ancestors, q.Below) {
 		return false, nil
 	}
-	if wait.Kind == history.WaitsForCheck {
-		if rec.checkDay() == "" {
+	if wait.Kind.WaitsForDismissal() {
+		if wait.Kind == history.WaitsForCheck && rec.checkDay() == "" || wait == unreadWait && !rec.keepsUnread {
 			return false, nil
 		}
 	} else if wait != (history.Wait{}) && moves {

@@ -49,8 +49,8 @@ func (q Search) countWaits(r Reader, by history.GroupBy, add func(string, int64)
 	if err != nil {
 		return false, err
 	}
-	if wait.Kind == history.WaitsForCheck {
-		return true, readCheckDays(r, q.Partition, q.Hub, "", func(w countedWait) error {
+	if wait.Kind.WaitsForDismissal() {
+		return true, readToDismiss(r, q.Partition, q.Hub, wait.Kind, func(w countedWait) error {
 			add("", w.rows)
 			return nil
 		})
@@ -71,7 +71,7 @@ func (q Search) countWaits(r Reader, by history.GroupBy, add func(string, int64)
 	}
 	err = ReadWaitTallies(r, q.Partition, q.Hub, func(w history.Wait, n int64) (bool, error) {
 		switch {
-		case w.Kind == history.WaitsForCheck, w == quietWait: // it is no cause
+		case w.Kind.WaitsForDismissal(), w == quietWait: // it is no cause
 		case by == history.GroupByCause:
 			add(w.String(), n)
 		case w == wait:

@@ -52,6 +52,9 @@ func (q Search) indexChoices(r Reader) (choices [][]term, err error) {
 	if q.Filter.Parent != "" {
 		choices = append(choices, []term{parentTerm(q.Filter.Parent)})
 	}
+	if q.Below != "" {
+		choices = append(choices, []term{ancestorTerm(q.Below)})
+	}
 	oneOf := func(key string, values ...string) {
 		terms := []term{manyTags}
 		for _, value := range slices.Compact(slices.Sorted(slices.Values(values))) {

@@ -22,6 +22,9 @@ const sizeStep = 64 << 10
 // countedSize returns what an orchestration counts in its list.
 func (r *Record) countedSize() int64 {
 	size := r.Bytes + r.StoredBytes + r.Streams.Bytes + earlierBytes(r.Earlier)
+	if r.keepsUnread && r.Kept > 0 {
+		size += min(r.BufferedBytes, maxUntakenBytes)
+	}
 	if r.Listing.Moves() {
 		size -= size % sizeStep
 	}

@@ -12,14 +12,11 @@ import (
 )
 
 // An instance with steps to check has a row in [TableWaits], also while it moves and after its end. The target of that
-// wait is the day on which a step was named last. So the counts tell the recent ones from the old ones.
+// wait is the day on which a step was named last.
 
 // A run with steps to check may be all that tells of a payment in doubt. So if its code cleans up, only a person
 // deletes them: retention passes over the run, and a run that replaces it inherits them. See [Record.KeptForCheck] and
 // [DismissChecks].
-
-// checksShownDays is for how many days after that one the overview shows an instance.
-const checksShownDays = 7
 
 // checks are the steps of an instance that concern a person. Copies of a record share
 // them, so they are never changed in place.
@@ -333,11 +330,11 @@ func listChecks(s Store, a Address, r *Record, day string) {
 	}
 }
 
-// readCheckDays calls fn with the days from the given one on that have rows, oldest first.
-func readCheckDays(r Reader, partition uint32, hub history.TaskHub, from string, fn func(countedWait) error) error {
-	prefix := append(tallyPrefix(partition, TableWaits, hub), byte(history.WaitsForCheck))
-	return Scan(r, slices.Concat(prefix, []byte(from)), rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
-		day, _, err := rows.CutText(key[len(prefix):])
+// readToDismiss calls fn with the lists of the instances that wait for a person; see [history.WaitKind.WaitsForDismissal].
+func readToDismiss(r Reader, partition uint32, hub history.TaskHub, kind history.WaitKind, fn func(countedWait) error) error {
+	prefix := append(tallyPrefix(partition, TableWaits, hub), byte(kind))
+	return Scan(r, prefix, rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
+		target, _, err := rows.CutText(key[len(prefix):])
 		if err != nil {
 			return false, err
 		}
@@ -345,13 +342,13 @@ func readCheckDays(r Reader, partition uint32, hub history.TaskHub, from string,
 		if err != nil {
 			return false, err
 		}
-		return true, fn(countedWait{checkWait(day), t.Rows})
+		return true, fn(countedWait{history.Wait{Kind: kind, Target: target}, t.Rows})
 	})
 }
 
-// findToCheck notes the instances that have named a step recently.
+// findToCheck notes the instances that have steps to check.
 func (f *finder) findToCheck() error {
-	return readCheckDays(f.state, f.Partition, f.Hub, dateOf(f.Now.Add(-checksShownDays*24*time.Hour)), func(w countedWait) error {
+	return readToDismiss(f.state, f.Partition, f.Hub, history.WaitsForCheck, func(w countedWait) error {
 		return f.readPicked(f.state, waitPrefix(f.Partition, f.Hub, w.Wait, 0), w.rows, 1, func(a Address, rec *Record) error {
 			f.found.note(history.Trouble{
 				Kind: history.TroubleToCheck, Title: "a person must check a step", Detail: detail(history.DescribeSteps(rec.ToCheck())),

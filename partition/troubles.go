@@ -97,6 +97,9 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	if err := f.findToCheck(); err != nil {
 		return Findings{}, err
 	}
+	if err := f.findUnread(); err != nil {
+		return Findings{}, err
+	}
 	if err := f.findStanding(); err != nil {
 		return Findings{}, err
 	}

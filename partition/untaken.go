@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// An instance that ends keeps maxUntakenBytes of the events in its inbox, and of later ones, for a rewind. Each counts
+// An instance that ends keeps maxUntakenBytes of the events in its inbox, and of later ones, for a rewind and for people. Each counts
 // with untakenRowBytes besides its data.
 const (
 	maxUntakenBytes = 16 << 20
@@ -17,7 +17,9 @@ const (
 // AddUntaken adds an event to those that an ended instance has not taken. The caller writes the record.
 func (r *Record) AddUntaken(u history.Untaken) {
 	if len(r.Untaken) == 0 { // an earlier release has kept only the numbers
-		r.Buffered, r.BufferedBytes = 0, 0
+		if r.Buffered = 0; r.Kept == 0 { // otherwise it numbers the rows of events that a person has dismissed
+			r.BufferedBytes = 0
+		}
 	}
 	if r.Buffered++; len(r.Untaken) < history.MaxUntaken {
 		r.Untaken = append(slices.Clip(r.Untaken), u)
@@ -148,11 +150,8 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	return keep(s, r, untakenKey(a), kept{Outcome: history.EncodeEvents(events)}, briefCarried)
 }
 
-// reserveUntaken counts an event of an ended instance, and reports whether it is to be kept for a rewind.
+// reserveUntaken counts an event of an ended instance, and reports whether there is room for its data.
 func (r *Record) reserveUntaken(bytes int) bool {
-	if r.Status == history.Completed || r.Status == history.Terminated && r.Parent == nil {
-		return false
-	}
 	r.BufferedBytes += int64(bytes + untakenRowBytes)
 	return r.BufferedBytes <= maxUntakenBytes
 }

@@ -114,7 +114,7 @@ func TestStepsToCheckOfAnEternalRun(t *testing.T) {
 		s.bill(0, 1, -2, 0, 0, 3)
 		seen := s.want("1 -2 3", 1)
 		answer, err := s.c.Why(t.Context(), "s")
-		for _, command := range []string{"history s --execution " + string(seen.Earlier[0].ID), "checked s --until " + seen.ToCheck[2].Time.UTC().Format(time.RFC3339Nano)} {
+		for _, command := range []string{"history s --execution " + string(seen.Earlier[0].ID), "dismiss s --kind check --until " + seen.ToCheck[2].Time.UTC().Format(time.RFC3339Nano)} {
 			if err != nil || !strings.Contains(fmt.Sprint(answer.Advice), command) {
 				t.Errorf("why lacks %q: %v, %v", command, answer.Advice, err)
 			}

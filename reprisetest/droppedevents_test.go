@@ -71,7 +71,8 @@ func wantDropped(t *testing.T, c *client.Client, forEnded, forNobody int) {
 }
 
 func TestEventsWithoutAnOpenRunAreKept(t *testing.T) {
-	for rules, want := range map[rules]struct{ forEnded, forNobody int }{newRules: {3, 3}, oldRules: {0, 1}} { // an entity has no old rules
+	want := struct{ forEnded, forNobody int }{3, 3}
+	for _, rules := range eachRules {
 		bothWays(t, func(t *testing.T, start starter) {
 			n, ctx := start(t, talksWithSenders(rules)), t.Context()
 			c := n.Client()
@@ -103,7 +104,7 @@ func TestWhyAndDryRunMentionDroppedEvents(t *testing.T) {
 			dry, err := c.Preview(ctx, "t", client.Change{Action: history.Rewind})
 			succeeds(t, err)
 			for _, said := range [][]string{why.Sentences, dry.Consequences} {
-				if strings.Count(fmt.Sprint(said), "reprise failed-signals --events --prefix t") != want {
+				if strings.Count(fmt.Sprint(said), "reprise unhandled --kind event --prefix t") != want {
 					t.Errorf("want the command %d times in %q", want, said)
 				}
 			}
@@ -149,12 +150,10 @@ func TestWhatDeletesDroppedEvents(t *testing.T) {
 		endTalk(t, c, "-")
 		succeeds(t, n.Process().Raise(ctx, leader.RaiseRequest{Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "t"}, Name: "say", Data: history.Payload(`"t"`)}))
 		wantKinds(t, client.Raise(ctx, c, "t", talkSay, "t"), client.ErrEnded)
-		time.Sleep(history.FailedSignalAge - time.Hour) // simulated
+		time.Sleep(30 * 24 * time.Hour) // simulated
 		_, err = c.Status(ctx, "t")
 		wantKinds(t, err, client.ErrNotFound)
 		wantDropped(t, c, 1, 0)
-		time.Sleep(2 * time.Hour) // simulated
-		wantDropped(t, c, 0, 0)
 	})
 }
 
@@ -178,7 +177,7 @@ func TestEventWithAStartAfterAnEnd(t *testing.T) {
 				succeeds(t, err)
 				sendFrom(t, c, "t", talkRelay, talkStart)
 				dropped := 0
-				if rules == newRules && end != history.Failed {
+				if end != history.Failed {
 					dropped = 2
 				}
 				wantDropped(t, c, dropped, 0)

@@ -22,7 +22,7 @@ func wantRestartPreview(t *testing.T, c *client.Client, want string) {
 	}
 }
 
-func TestRestartKeepsMessageIDsAndShowsUntakenEvents(t *testing.T) {
+func TestRestartFreesMessageIDsAndShowsUntakenEvents(t *testing.T) {
 	r, _ := marina(newRules, func(o *reprise.Orchestration, _ int) error {
 		return errors.Join(o.Sleep(time.Minute), errors.New("sunk"))
 	})
@@ -34,13 +34,13 @@ func TestRestartKeepsMessageIDsAndShowsUntakenEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		stepsAtEnd(t, c)
-		wantRestartPreview(t, c, "with new message IDs")
+		wantRestartPreview(t, c, "their old message IDs")
 		_, err = c.Restart(ctx, "trip", client.AllowRepeats())
-		if err := errors.Join(err, raise("old"), raise("new")); err != nil {
+		if err := errors.Join(err, raise("old"), raise("old"), raise("new")); err != nil {
 			t.Fatal(err)
 		}
 		stepsAtEnd(t, c)
-		if in, err := c.Status(ctx, "trip"); err != nil || len(in.Untaken) != 2 || in.Untaken[0].Replaced || !in.Untaken[1].Replaced {
+		if in, err := c.Status(ctx, "trip"); err != nil || len(in.Untaken) != 3 || in.Untaken[1].Replaced || !in.Untaken[2].Replaced {
 			t.Errorf("untaken are %v; %v", in.Untaken, err)
 		}
 	})

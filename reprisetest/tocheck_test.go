@@ -119,7 +119,7 @@ func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
 		want(3)
 		if n.host == "n1" { // a worker does not rest
 			time.Sleep(8 * 24 * time.Hour)
-			wantListedToCheck(t, c, 1, false)
+			wantListedToCheck(t, c, 1, true)
 		}
 		if _, err := c.Purge(t.Context(), "trip"); err != nil {
 			t.Fatal(err)

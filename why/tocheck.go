@@ -32,7 +32,15 @@ func (a advisor) onChecks(f Facts) (all []Advice) {
 	if slices.ContainsFunc(f.ToCheck, func(s history.StepToCheck) bool { return s.Cause == history.OutcomeUnknown }) {
 		dismiss = rewindways.StopLostText + ". " + dismiss
 	}
-	return append(all, Advice{dismiss, a.command("checked", id, "--until", until)})
+	return append(all, Advice{dismiss, a.command("dismiss", id, "--kind", "check", "--until", until)})
+}
+
+// onUnread leads to the events for which retention keeps an ended run.
+func (a advisor) onUnread(f Facts) []Advice {
+	if !slices.ContainsFunc(f.Untaken, func(u history.Untaken) bool { return !u.Update && !u.Replaced }) {
+		return nil
+	}
+	return []Advice{{"Retention keeps the run until you dismiss its unread events. See their data", a.about("unhandled")}}
 }
 
 // maxChecksBelow is how many sub-orchestrations with steps to check an answer names.

@@ -163,7 +163,12 @@ type ListFailedSignalsRequest struct {
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// events lists the dropped events instead, which found no open run. Their operation is the name of the event.
 	// prefix is then how the IDs of orchestrations begin.
-	Events        bool `protobuf:"varint,3,opt,name=events,proto3" json:"events,omitempty"`
+	Events bool `protobuf:"varint,3,opt,name=events,proto3" json:"events,omitempty"`
+	// kinds takes the place of events: any of "check", "unread", "event" and "signal".
+	Kinds []string `protobuf:"bytes,4,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// instance_id and until narrow a list with kinds to one ID, and to the items up to a time.
+	InstanceId    string                 `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -219,9 +224,30 @@ func (x *ListFailedSignalsRequest) GetEvents() bool {
 	return false
 }
 
+func (x *ListFailedSignalsRequest) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *ListFailedSignalsRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *ListFailedSignalsRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
 type ListFailedSignalsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// signals has all kept ones of some entities; those of one entity the newest first.
+	// signals has those of one ID and kind together.
 	Signals []*FailedSignal `protobuf:"bytes,1,rep,name=signals,proto3" json:"signals,omitempty"`
 	// next is empty on the last page.
 	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
@@ -278,10 +304,13 @@ type FailedSignal struct {
 	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Operation  string                 `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	Time       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
-	// input has the first 128 KiB. input_bytes is the size of the whole input.
-	Input         []byte                          `protobuf:"bytes,4,opt,name=input,proto3,oneof" json:"input,omitempty"`
-	InputBytes    int64                           `protobuf:"varint,5,opt,name=input_bytes,json=inputBytes,proto3" json:"input_bytes,omitempty"`
-	Failure       *durabletask.TaskFailureDetails `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
+	// input_bytes is the size of the whole input, of which input may be only the beginning.
+	Input      []byte                          `protobuf:"bytes,4,opt,name=input,proto3,oneof" json:"input,omitempty"`
+	InputBytes int64                           `protobuf:"varint,5,opt,name=input_bytes,json=inputBytes,proto3" json:"input_bytes,omitempty"`
+	Failure    *durabletask.TaskFailureDetails `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
+	Kind       string                          `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`
+	// more is set in an item that stands for so many.
+	More          int64 `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -358,6 +387,20 @@ func (x *FailedSignal) GetFailure() *durabletask.TaskFailureDetails {
 	return nil
 }
 
+func (x *FailedSignal) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *FailedSignal) GetMore() int64 {
+	if x != nil {
+		return x.More
+	}
+	return 0
+}
+
 type DismissFailedSignalsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// instance_id is that of an entity, or of an orchestration for its dropped events.
@@ -365,7 +408,9 @@ type DismissFailedSignalsRequest struct {
 	// until is required. Signals that have failed later stay.
 	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
 	// checks dismisses the steps to check of an orchestration instead. Those that were listed after until stay.
-	Checks        bool `protobuf:"varint,3,opt,name=checks,proto3" json:"checks,omitempty"`
+	Checks bool `protobuf:"varint,3,opt,name=checks,proto3" json:"checks,omitempty"`
+	// unread_until takes the place of until, to dismiss the events that an ended run has not read.
+	UnreadUntil   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=unread_until,json=unreadUntil,proto3" json:"unread_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +464,13 @@ func (x *DismissFailedSignalsRequest) GetChecks() bool {
 		return x.Checks
 	}
 	return false
+}
+
+func (x *DismissFailedSignalsRequest) GetUnreadUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnreadUntil
+	}
+	return nil
 }
 
 type DismissFailedSignalsResponse struct {
@@ -475,14 +527,18 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\x12CallEntityResponse\x12\x1b\n" +
 	"\x06result\x18\x01 \x01(\fH\x00R\x06result\x88\x01\x01\x12D\n" +
 	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailureB\t\n" +
-	"\a_result\"b\n" +
+	"\a_result\"\xcb\x01\n" +
 	"\x18ListFailedSignalsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x16\n" +
-	"\x06events\x18\x03 \x01(\bR\x06events\"c\n" +
+	"\x06events\x18\x03 \x01(\bR\x06events\x12\x14\n" +
+	"\x05kinds\x18\x04 \x03(\tR\x05kinds\x12\x1f\n" +
+	"\vinstance_id\x18\x05 \x01(\tR\n" +
+	"instanceId\x120\n" +
+	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"c\n" +
 	"\x19ListFailedSignalsResponse\x122\n" +
 	"\asignals\x18\x01 \x03(\v2\x18.reprise.v1.FailedSignalR\asignals\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\x89\x02\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"\xb1\x02\n" +
 	"\fFailedSignal\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1c\n" +
@@ -491,13 +547,16 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\x05input\x18\x04 \x01(\fH\x00R\x05input\x88\x01\x01\x12\x1f\n" +
 	"\vinput_bytes\x18\x05 \x01(\x03R\n" +
 	"inputBytes\x12D\n" +
-	"\afailure\x18\x06 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailureB\b\n" +
-	"\x06_input\"\x88\x01\n" +
+	"\afailure\x18\x06 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\x12\x12\n" +
+	"\x04kind\x18\a \x01(\tR\x04kind\x12\x12\n" +
+	"\x04more\x18\b \x01(\x03R\x04moreB\b\n" +
+	"\x06_input\"\xc7\x01\n" +
 	"\x1bDismissFailedSignalsRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
-	"\x06checks\x18\x03 \x01(\bR\x06checks\"\x1e\n" +
+	"\x06checks\x18\x03 \x01(\bR\x06checks\x12=\n" +
+	"\funread_until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\vunreadUntil\"\x1e\n" +
 	"\x1cDismissFailedSignalsResponse2\xa9\x02\n" +
 	"\rEntityService\x12K\n" +
 	"\n" +
@@ -531,23 +590,25 @@ var file_reprise_v1_entities_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),          // 9: google.protobuf.Timestamp
 }
 var file_reprise_v1_entities_proto_depIdxs = []int32{
-	7, // 0: reprise.v1.CallEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	8, // 1: reprise.v1.CallEntityResponse.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	4, // 2: reprise.v1.ListFailedSignalsResponse.signals:type_name -> reprise.v1.FailedSignal
-	9, // 3: reprise.v1.FailedSignal.time:type_name -> google.protobuf.Timestamp
-	8, // 4: reprise.v1.FailedSignal.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	9, // 5: reprise.v1.DismissFailedSignalsRequest.until:type_name -> google.protobuf.Timestamp
-	0, // 6: reprise.v1.EntityService.CallEntity:input_type -> reprise.v1.CallEntityRequest
-	2, // 7: reprise.v1.EntityService.ListFailedSignals:input_type -> reprise.v1.ListFailedSignalsRequest
-	5, // 8: reprise.v1.EntityService.DismissFailedSignals:input_type -> reprise.v1.DismissFailedSignalsRequest
-	1, // 9: reprise.v1.EntityService.CallEntity:output_type -> reprise.v1.CallEntityResponse
-	3, // 10: reprise.v1.EntityService.ListFailedSignals:output_type -> reprise.v1.ListFailedSignalsResponse
-	6, // 11: reprise.v1.EntityService.DismissFailedSignals:output_type -> reprise.v1.DismissFailedSignalsResponse
-	9, // [9:12] is the sub-list for method output_type
-	6, // [6:9] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7,  // 0: reprise.v1.CallEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	8,  // 1: reprise.v1.CallEntityResponse.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	9,  // 2: reprise.v1.ListFailedSignalsRequest.until:type_name -> google.protobuf.Timestamp
+	4,  // 3: reprise.v1.ListFailedSignalsResponse.signals:type_name -> reprise.v1.FailedSignal
+	9,  // 4: reprise.v1.FailedSignal.time:type_name -> google.protobuf.Timestamp
+	8,  // 5: reprise.v1.FailedSignal.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	9,  // 6: reprise.v1.DismissFailedSignalsRequest.until:type_name -> google.protobuf.Timestamp
+	9,  // 7: reprise.v1.DismissFailedSignalsRequest.unread_until:type_name -> google.protobuf.Timestamp
+	0,  // 8: reprise.v1.EntityService.CallEntity:input_type -> reprise.v1.CallEntityRequest
+	2,  // 9: reprise.v1.EntityService.ListFailedSignals:input_type -> reprise.v1.ListFailedSignalsRequest
+	5,  // 10: reprise.v1.EntityService.DismissFailedSignals:input_type -> reprise.v1.DismissFailedSignalsRequest
+	1,  // 11: reprise.v1.EntityService.CallEntity:output_type -> reprise.v1.CallEntityResponse
+	3,  // 12: reprise.v1.EntityService.ListFailedSignals:output_type -> reprise.v1.ListFailedSignalsResponse
+	6,  // 13: reprise.v1.EntityService.DismissFailedSignals:output_type -> reprise.v1.DismissFailedSignalsResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_entities_proto_init() }

@@ -35,9 +35,9 @@ type EntityServiceClient interface {
 	// CallEntity runs an operation and waits for its outcome. Send a request ID (reprise-request-id and
 	// reprise-request-time), so that a repeated call runs it once.
 	CallEntity(ctx context.Context, in *CallEntityRequest, opts ...grpc.CallOption) (*CallEntityResponse, error)
-	// ListFailedSignals returns a page of the kept signals whose operations have failed.
+	// ListFailedSignals returns a page of what nobody has handled: by default, the signals whose operations have failed.
 	ListFailedSignals(ctx context.Context, in *ListFailedSignalsRequest, opts ...grpc.CallOption) (*ListFailedSignalsResponse, error)
-	// DismissFailedSignals deletes failed signals of an entity.
+	// DismissFailedSignals dismisses such items of one ID.
 	DismissFailedSignals(ctx context.Context, in *DismissFailedSignalsRequest, opts ...grpc.CallOption) (*DismissFailedSignalsResponse, error)
 }
 
@@ -88,9 +88,9 @@ type EntityServiceServer interface {
 	// CallEntity runs an operation and waits for its outcome. Send a request ID (reprise-request-id and
 	// reprise-request-time), so that a repeated call runs it once.
 	CallEntity(context.Context, *CallEntityRequest) (*CallEntityResponse, error)
-	// ListFailedSignals returns a page of the kept signals whose operations have failed.
+	// ListFailedSignals returns a page of what nobody has handled: by default, the signals whose operations have failed.
 	ListFailedSignals(context.Context, *ListFailedSignalsRequest) (*ListFailedSignalsResponse, error)
-	// DismissFailedSignals deletes failed signals of an entity.
+	// DismissFailedSignals dismisses such items of one ID.
 	DismissFailedSignals(context.Context, *DismissFailedSignalsRequest) (*DismissFailedSignalsResponse, error)
 	mustEmbedUnimplementedEntityServiceServer()
 }

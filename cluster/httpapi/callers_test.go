@@ -58,6 +58,14 @@ func testUnnamedSignal(a api) {
 	if len(e.Signals) != 1 || e.Signals[0].Operation != "" || !strings.Contains(e.Signals[0].Failure.Message, "no such operation") {
 		a.t.Errorf("the failed signals are %+v", e.Signals)
 	}
+	a.want("GET /unhandled?taskHub=unnamed&instanceId=@Note@k", 200, `[{"kind":"signal","instanceId":"@note@k","time":TIME,"input":"a",…no such operation…`)
+	a.want("GET /unhandled?taskHub=unnamed&kind=check,unread,event", 200, "[]")
+	a.want("GET /unhandled?taskHub=unnamed&kind=signals", 400, "…no kind…")
+	a.want("DELETE /unhandled?taskHub=unnamed&instanceId=@note@k", 400, "…until…")
+	a.want("DELETE /unhandled?taskHub=unnamed&instanceId=@note@k&until=2001-01-01", 204, "")
+	a.want("GET /unhandled?taskHub=unnamed", 200, `[{"kind":"signal"…`)
+	a.want("DELETE /unhandled?taskHub=unnamed&instanceId=@note@k&until=2200-01-01", 204, "")
+	a.want("GET /unhandled?taskHub=unnamed", 200, "[]")
 }
 
 func testTraceHeaders(a api) {

@@ -382,6 +382,37 @@ paths:
       x-role: operate
       parameters: [*entityName, *entityKey, *taskHub, *connection, *key]
       responses: *signaled
+  /unhandled:
+    get:
+      operationId: listUnhandled
+      summary: List steps to check, unread and dropped events, and failed signals
+      x-role: read
+      parameters:
+        - *taskHub
+        - *connection
+        - &unhandledKind {name: kind, in: query, description: "Any of check, unread, event and signal, with commas.", schema: {type: string}}
+        - {name: instanceId, in: query, description: The ID of one orchestration or entity., schema: {type: string}}
+        - {name: instanceIdPrefix, in: query, description: How the IDs begin., schema: {type: string}}
+        - {name: until, in: query, description: The latest time of an item., schema: {type: string, format: date-time}}
+        - *continuation
+      responses:
+        <<: *errors
+        "200":
+          description: A page, which may be empty. The header x-ms-continuation-token asks for the next one.
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Unhandled"}}}}
+    delete:
+      operationId: dismissUnhandled
+      summary: Dismiss the unhandled items of one ID
+      x-role: operate
+      parameters:
+        - *taskHub
+        - *connection
+        - *unhandledKind
+        - {name: instanceId, in: query, required: true, description: The ID of an orchestration or an entity., schema: {type: string}}
+        - {name: until, in: query, required: true, description: The time of the newest item that you have dealt with., schema: {type: string, format: date-time}}
+      responses:
+        <<: *errors
+        "204": {description: "They are dismissed, or there were none."}
 
 components:
   securitySchemes:
@@ -514,6 +545,19 @@ components:
         items: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
         openWriters: {type: integer, format: int64}
+    Unhandled:
+      type: object
+      properties:
+        kind: {type: string, enum: [check, unread, event, signal]}
+        instanceId: {type: string}
+        name: {type: string, description: "Of the step, the event or the operation."}
+        time: {type: string, format: date-time}
+        input: {description: Any JSON value.}
+        inputBytes: {type: integer}
+        inputCut: {type: boolean, description: The item lacks some or all of its input.}
+        reason: {type: string}
+        code: {type: string, description: That of the error of a signal.}
+        more: {type: integer, description: The item stands for so many that their run only counts.}
     Entity:
       type: object
       properties:

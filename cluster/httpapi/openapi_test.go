@@ -84,7 +84,7 @@ func TestDescriptionHasTheRoutes(t *testing.T) {
 func TestDescriptionHasTheFields(t *testing.T) {
 	for name, body := range map[string]any{
 		"Problem": problem{}, "Links": links{}, "Status": instanceStatus{}, "Event": event{}, "Purged": purged{}, "Entity": entityStatus{},
-		"Stream": eventjson.Stream{}, "RewindPreview": rewindPreview{}, "Plan": history.Plan{}, "PlannedStep": history.PlannedStep{},
+		"Unhandled": eventjson.Unhandled{}, "Stream": eventjson.Stream{}, "RewindPreview": rewindPreview{}, "Plan": history.Plan{}, "PlannedStep": history.PlannedStep{},
 	} {
 		var want []string
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(body)) {

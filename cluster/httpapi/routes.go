@@ -58,6 +58,9 @@ var routes = []route{
 	{"POST", "/entities/{entityName}/{entityKey}", operator, (*Handler).signal},
 	{"DELETE", "/entities/{entityName}/{entityKey}", operator, (*Handler).deleteEntity},
 
+	{"GET", "/unhandled", reader, (*Handler).listUnhandled},
+	{"DELETE", "/unhandled", operator, (*Handler).dismissUnhandled},
+
 	{"POST", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
 	{"DELETE", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
 	{"POST", "/releases/{release}/move", operator, (*Handler).moveRuns},

@@ -84,6 +84,7 @@ type Backend interface {
 	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
 	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
 	FailedSignals(ctx context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error)
+	Unhandled(ctx context.Context, q cluster.UnhandledQuery) (cluster.FailedSignalsList, error)
 	DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error
 
 	// Lists, diagnosis and previews. They change nothing, and know nothing of roles.

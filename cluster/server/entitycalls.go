@@ -36,27 +36,38 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	return &reprisev1.CallEntityResponse{Result: r.Result, Failure: wire.FromFailure(r.Failure)}, nil
 }
 
-// ListFailedSignals returns a page of the failed signals, or of the dropped events.
+// ListFailedSignals returns a page of what nobody has handled.
 func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.ListFailedSignalsRequest) (*reprisev1.ListFailedSignalsResponse, error) {
 	hub, err := taskHub(ctx)
 	if err != nil {
 		return nil, err
 	}
-	q := cluster.FailedSignalsQuery{Hub: hub, Prefix: entityPrefix(m.GetPrefix()), Token: m.GetCursor(), Events: m.GetEvents()}
-	if q.Events {
-		q.Prefix = history.InstanceID(m.GetPrefix())
+	var list cluster.FailedSignalsList
+	filter := history.UnhandledFilter{ID: history.InstanceID(m.GetInstanceId()), IDPrefix: history.InstanceID(m.GetPrefix()), Until: wire.Time(m.GetUntil())}
+	for _, kind := range m.GetKinds() {
+		filter.Kinds = append(filter.Kinds, history.UnhandledKind(kind))
 	}
-	list, err := s.backend.FailedSignals(ctx, q)
+	if len(filter.Kinds) > 0 {
+		list, err = s.backend.Unhandled(ctx, cluster.UnhandledQuery{Hub: hub, Filter: filter, Token: m.GetCursor()})
+	} else {
+		if !m.GetEvents() {
+			filter.IDPrefix = entityPrefix(m.GetPrefix())
+		}
+		list, err = s.backend.FailedSignals(ctx, cluster.FailedSignalsQuery{Hub: hub, Prefix: filter.IDPrefix, Token: m.GetCursor(), Events: m.GetEvents()})
+	}
 	if err != nil {
 		return nil, err
 	}
 	return &reprisev1.ListFailedSignalsResponse{Signals: wire.FromFailedSignals(list.Signals), Next: list.Token}, nil
 }
 
-// DismissFailedSignals deletes failed signals of an entity, or dropped events for an orchestration.
+// DismissFailedSignals dismisses the unhandled items of one ID and kind.
 func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.DismissFailedSignalsRequest) (*reprisev1.DismissFailedSignalsResponse, error) {
 	refOf, what := entityRef, "failed signals"
-	if m.GetChecks() {
+	req := leader.DismissRequest{Until: wire.Time(m.GetUntil()), Checks: m.GetChecks()}
+	if m.GetUnreadUntil() != nil {
+		refOf, what, req = instanceRef, "unread events", leader.DismissRequest{Until: wire.Time(m.GetUnreadUntil()), Unread: true}
+	} else if m.GetChecks() {
 		refOf, what = instanceRef, "steps to check"
 	} else if !history.InstanceID(m.GetInstanceId()).IsEntity() {
 		refOf, what = instanceRef, "dropped events"
@@ -65,7 +76,8 @@ func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.D
 	if err != nil {
 		return nil, err
 	}
-	if err := s.backend.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil()), Checks: m.GetChecks()}); err != nil {
+	req.Entity = ref
+	if err := s.backend.DismissFailedSignals(ctx, req); err != nil {
 		return nil, fmt.Errorf("dismiss %s of %q: %w", what, ref.ID, err)
 	}
 	return &reprisev1.DismissFailedSignalsResponse{}, nil

@@ -326,6 +326,8 @@ func subjectOf(req, answer any) (about access.Subject) {
 	case *reprisev1.DismissFailedSignalsRequest:
 		if m.GetChecks() {
 			about.Change = "checked-until=" + wire.Time(m.GetUntil()).UTC().Format(time.RFC3339Nano)
+		} else if m.GetUnreadUntil() != nil {
+			about.Change = "unread-until=" + wire.Time(m.GetUnreadUntil()).UTC().Format(time.RFC3339Nano)
 		}
 	case *reprisev1.ForkInstanceRequest:
 		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), nil)

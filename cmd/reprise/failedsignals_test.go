@@ -38,15 +38,14 @@ func (outcomeBackend) CallEntity(ctx context.Context, r leader.CallRequest) (his
 	return history.OperationResult{Result: r.Input}, nil
 }
 
-func (outcomeBackend) FailedSignals(_ context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error) {
-	if q.Events {
-		events := slices.Clone(twoFailedSignals)
-		events[0].Entity, events[1].Entity = "Order-1", "Order-10"
-		return cluster.FailedSignalsList{Signals: slices.DeleteFunc(events, func(f history.FailedSignal) bool {
-			return !strings.HasPrefix(string(f.Entity), string(q.Prefix))
-		})}, nil
-	}
-	return cluster.FailedSignalsList{Signals: twoFailedSignals}, nil
+func (outcomeBackend) Unhandled(_ context.Context, q cluster.UnhandledQuery) (cluster.FailedSignalsList, error) {
+	all := slices.Concat(twoFailedSignals, twoFailedSignals)
+	all[0].Kind, all[1].Kind, all[2].Kind, all[3].Kind = history.UnhandledSignal, history.UnhandledSignal, history.UnhandledEvent, history.UnhandledUnread
+	all[2].Entity, all[3].Entity = "Order-1", "Order-10"
+	return cluster.FailedSignalsList{Signals: slices.DeleteFunc(all, func(u history.Unhandled) bool {
+		f := q.Filter
+		return !slices.Contains(f.Kinds, u.Kind) || !strings.HasPrefix(string(u.Entity), string(f.IDPrefix)) || f.ID != "" && f.ID != u.Entity
+	})}, nil
 }
 
 func (b outcomeBackend) DismissFailedSignals(_ context.Context, r leader.DismissRequest) error {
@@ -82,36 +81,34 @@ func TestCallAndFailedSignalCommands(t *testing.T) {
 		{"entity @counter@a", 3, "and 3 older ones", ""},
 		{"entity @counter@a -o json", 3, `"failedSignalCount": 5`, ""},
 		{"entity @counter@a -o json", 3, `"inputCut": true`, ""},
-		{"failed-signals", 0, "@counter@a", ""},
-		{"failed-signals -o json", 0, `"input":{"n":7},"inputBytes":7`, ""},
-		{"checked i", 2, "", "--until is missing"},
-		{"checked i --until soon", 2, "", "--until: "},
-		{"checked @counter@a --until 2026-03-01T09:30:00Z", 2, "", "is the ID of an entity"},
-		{"dismiss", 2, "", "want the ID of one entity"},
+		{"unhandled", 0, "@counter@a", ""},
+		{"unhandled -o json", 0, `"input":{"n":7},"inputBytes":7`, ""},
+		{"unhandled --kind unread,event --prefix Order -o json", 0, `"kind":"event","instanceId":"Order-1","name":"add"`, ""},
+		{"unhandled --kind events", 2, "", "no kind"},
+		{"dismiss i --until soon", 2, "", "--until: "},
+		{"dismiss a b", 2, "", "at most one ID"},
 		{"dismiss @counter@a --prefix @", 2, "", "not both"},
+		{"dismiss", 5, "", "would delete 4 unhandled items"},
+		{"dismiss --prefix nobody", 0, "dismissed 0\n", ""},
 		{"dismiss @counter@a", 0, "dismissed 2\n", ""},
-		{"dismiss --prefix @", 0, "dismissed 2\n", ""},
-		{"failed-signals --events", 0, "Order-10", ""},
-		{"failed-signals --events --prefix Order -o json", 0, `"instanceId":"Order-1","name":"add"`, ""},
-		{"dismiss --events", 2, "", "want"},
-		{"dismiss --events @counter@a", 2, "", "@counter@a"},
-		{"dismiss --events Order-1", 0, "dismissed 1\n", ""},
-		{"dismiss --events --prefix @", 0, "dismissed 2\n", ""},
+		{"dismiss --prefix @ --yes", 0, "dismissed 2\n", ""},
+		{"dismiss Order-1", 0, "dismissed 1\n", ""},
+		{"dismiss --kind unread --yes", 0, "dismissed 1\n", ""},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout, c.stdout) || !strings.Contains(got.stderr, c.stderr) {
 			t.Errorf("%s: %+v, want %+v", c.args, got, c)
 		}
 	}
-	if len(b.dismissed) != 5 {
-		t.Fatalf("%d requests to dismiss, want 5", len(b.dismissed))
+	if len(b.dismissed) != 4 {
+		t.Fatalf("%d requests to dismiss, want 4", len(b.dismissed))
 	}
 	for range 2 {
 		if r := <-b.dismissed; r.Entity.ID != "@counter@a" || !r.Until.Equal(twoFailedSignals[0].Time) {
 			t.Errorf("dismissed %+v", r)
 		}
 	}
-	for _, id := range []history.InstanceID{"Order-1", "Order-1", "Order-10"} {
-		if r := <-b.dismissed; r.Entity.ID != id {
+	for _, id := range []history.InstanceID{"Order-1", "Order-10"} {
+		if r := <-b.dismissed; r.Entity.ID != id || r.Unread != (id == "Order-10") {
 			t.Errorf("dismissed %+v, want the events for %s", r, id)
 		}
 	}

@@ -218,7 +218,7 @@ func TestDryRunsNameUntakenEvents(t *testing.T) {
 	s.says(cli.ExitOK, "terminate sleep1")
 	s.says(cli.ExitEnded, "wait sleep1")
 	s.says(cli.ExitOK, "purge sleep1 --dry-run", one)
-	s.says(cli.ExitOK, "restart sleep1 --dry-run", one)
+	s.says(cli.ExitOK, "restart sleep1 --dry-run", "1 event that its code has not taken becomes a dropped event")
 	s.says(cli.ExitOK, "restart sleep1 --new-id --dry-run", "!not taken")
 }
 

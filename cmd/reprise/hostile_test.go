@@ -175,7 +175,7 @@ func TestOddTexts(t *testing.T) {
 		}
 		all = append(ofInstances, all...)
 		for _, line := range []string{
-			"list", "list --payloads", "count --by name", "count --by cause", "count --by failure", "now", "code", "workers", "entities", "failed-signals",
+			"list", "list --payloads", "count --by name", "count --by cause", "count --by failure", "now", "code", "workers", "entities", "unhandled",
 			"schedule list", "hub list", "cluster", "job list", "terminate --status suspended --dry-run", "wait binary", "wait deep",
 		} {
 			all = append(all, command{cli.ExitOK, strings.Fields(line)})

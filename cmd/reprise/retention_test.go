@@ -123,12 +123,12 @@ func TestDryRunsKnowStepsToCheck(t *testing.T) {
 	}
 	try(t, "", strings.Fields("start order --id seen --input 42 --wait")...)
 	for _, c := range [][2]string{
-		{"2000-01-01T00:00:00Z", "dismissed 0, 2 left to check"},
-		{"2200-01-01T00:00:00Z", "dismissed 2, 0 left to check"},
+		{"2000-01-01T00:00:00Z", "dismissed 0"},
+		{"2200-01-01T00:00:00Z", "dismissed 2"},
 		{"2200-01-01T00:00:00Z -o json", `"dismissed": 0`},
 	} {
-		if got := exits(t, cli.ExitOK, "checked seen --until "+c[0]); !strings.Contains(got, c[1]) {
-			t.Errorf("checked until %s: got %q, want %q", c[0], got, c[1])
+		if got := exits(t, cli.ExitOK, "dismiss seen --until "+c[0]); !strings.Contains(got, c[1]) {
+			t.Errorf("dismiss until %s: got %q, want %q", c[0], got, c[1])
 		}
 	}
 	for _, args := range []string{"--id-prefix free --dry-run", "--name order --dry-run", "--name order --yes"} {

@@ -34,7 +34,7 @@ const (
 
 // DroppedText says that an ID has dropped events, for which a rewound run may wait for ever.
 func DroppedText(hub history.TaskHub, id history.InstanceID) string {
-	command := []string{"reprise", "failed-signals", "--events", "--prefix", string(id)}
+	command := []string{"reprise", "unhandled", "--kind", "event", "--prefix", string(id)}
 	if hub != history.DefaultTaskHub {
 		command = append(command, "--task-hub", string(hub))
 	}

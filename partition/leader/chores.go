@@ -94,7 +94,6 @@ func (l *loop) allChores() []chore {
 		{whileThawed, l.expiry.due, l.expiry.step},
 		{always, l.bulkPurges.due, l.purgeBulkPage},
 		{always, l.purger.due, l.purger.step}, // each purge checks the state itself, because requests need an answer
-		{whileThawed, l.failedSignals.due, l.failedSignals.step},
 		{unlessPaused, l.limiters.due, l.limiters.serveDue},
 		{unlessPaused, l.limiters.sweepDue, l.limiters.sweepPage},
 		{always, l.answers.due, l.answers.deleteOld},

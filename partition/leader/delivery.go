@@ -112,6 +112,9 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	}
 	in.record.FollowsUnclear = note.Unclear != ""
 	in.record.Home = note.Home
+	if dl.keepsUnhandled() {
+		in.record.Ancestors = note.Ancestors
+	}
 	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, seed
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
@@ -148,17 +151,12 @@ func (dl *delivery) deliverPlainStart(in *loadedInstance, from history.InstanceI
 	return nil
 }
 
-// deliverOrDrop delivers an event, or drops it if no run is open. Its sender gets no error, so it is kept for people if
-// the sender or the ended run tracks messages.
+// deliverOrDrop delivers an event, or drops it if no run is open. Its sender gets no error, so it is kept for people.
 func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
 	if in.record != nil && !in.record.Status.Ended() {
 		return dl.deliverEvent(in, m)
 	}
 	dl.stats.DroppedEvents++
-	if !keepsDropped(in, sent) {
-		dl.discard(m)
-		return nil
-	}
 	from := "somebody" // a message that has moved on does not tell
 	if sent.From != "" {
 		from = strconv.Quote(string(sent.From))
@@ -168,10 +166,6 @@ func (dl *delivery) deliverOrDrop(in *loadedInstance, sent *partition.OutboxMess
 	}
 	dl.discardRecorded(m)
 	return nil
-}
-
-func keepsDropped(in *loadedInstance, sent *partition.OutboxMessage) bool {
-	return sent.KeepDropped || in.record != nil && in.record.TracksMessages()
 }
 
 // deliverEvent gives an open run an event from another orchestration. Such an event cannot be
@@ -193,10 +187,10 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 		if in.record.CleansUp() {
 			return dl.deliverToFlooded(in, m, end.Failure)
 		}
-		dl.stats.DroppedEvents++
 		if err := dl.episodes.endByServer(in, end, nil); err != nil {
 			return err
 		}
+		return dl.deliverOrDrop(in, new(partition.OutboxMessage), m)
 	}
 	m.yields = in.starves(dl.now)
 	return dl.instances.post(in, m)

@@ -48,7 +48,7 @@
 //     holdintents.go, losses.go, suspects.go, repairwaits.go
 //   - Timers: timers.go, latetimers.go
 //   - Entities: entities.go, entityinbox.go, entityruns.go, entitywaits.go, entityreleases.go,
-//     failedsignals.go
+//     failedsignals.go, unhandled.go
 //   - Requests to entities: signals.go, entitycalls.go, entityreads.go, entitydetail.go
 //   - Messages between instances: lanes.go, outlane.go, inlane.go, locallane.go, delivery.go, trimlanes.go
 //   - Queues: places.go, tentative.go, queueowners.go, queuerequests.go

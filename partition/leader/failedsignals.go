@@ -9,51 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// FailedSignalsRequest lists the failed signals of one partition, in the order of their entities' IDs.
-type FailedSignalsRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-	Prefix    history.InstanceID // of the IDs; empty: all
-	After     history.InstanceID // Next of the page before; empty: the first page
-	// Events lists the dropped events instead.
-	Events bool `msgpack:",omitempty"`
-}
-
-// FailedSignalsPage has all kept signals of some entities; those of one entity the newest first.
-type FailedSignalsPage struct {
-	Signals []history.FailedSignal
-	Next    history.InstanceID // After of the next request; empty at the end
-}
-
-// failedPerPage is the length from which a page takes no further entity.
-const failedPerPage = 100
-
-// FailedSignals lists failed signals. It sees everything that was committed before the call.
-func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (page FailedSignalsPage, err error) {
-	if err := history.ValidateTaskHub(req.Hub); err != nil {
-		return page, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
-		bytes, list := 0, partition.ListFailedEntities
-		if req.Events {
-			list = partition.ListDroppedEvents
-		}
-		return list(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(a partition.Address) (bool, error) {
-			if n := len(page.Signals); n >= failedPerPage || bytes >= maxPageBytes {
-				page.Next = page.Signals[n-1].Entity
-				return false, nil
-			}
-			kept, _, err := partition.ReadFailedSignals(s, a)
-			for _, f := range kept {
-				bytes += len(f.Input) + f.Failure.Bytes()
-			}
-			page.Signals = append(page.Signals, kept...)
-			return true, err
-		})
-	})
-	return page, err
-}
-
 // DismissRequest deletes the signals of an entity that failed up to a time, or the dropped events for the ID of an
 // orchestration. A second copy changes nothing, so it has no identity.
 type DismissRequest struct {
@@ -61,12 +16,14 @@ type DismissRequest struct {
 	Until  time.Time
 	// Checks dismisses the steps to check of an orchestration instead.
 	Checks bool `msgpack:",omitempty"`
+	// Unread dismisses its unread events instead. It needs [history.UnhandledLevel].
+	Unread bool `msgpack:",omitempty"`
 }
 
 // DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
 func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {
 	validate := validateAny
-	if req.Checks {
+	if req.Checks || req.Unread {
 		validate = validateTarget
 	}
 	if err := validate(req.Entity, RequestIdentity{}); err != nil {
@@ -75,29 +32,50 @@ func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) e
 	if req.Until.IsZero() {
 		return fmt.Errorf("%w: the time is missing up to which to dismiss", ErrInvalid)
 	}
-	_, err := l.call(ctx, &request{instance: req.Entity, command: &req})
-	return err
+	for {
+		step := &dismissal{DismissRequest: req}
+		if _, err := l.call(ctx, &request{instance: req.Entity, command: step}); err != nil || !step.more {
+			return err
+		}
+	}
 }
 
-func (r *DismissRequest) do(l *loop, q *request, in *loadedInstance) error {
-	if r.Checks {
-		return r.dismissChecks(l, q, in)
+// dismissal is as much of a [DismissRequest] as one entry takes.
+type dismissal struct {
+	DismissRequest
+	more bool
+}
+
+func (d *dismissal) do(l *loop, q *request, in *loadedInstance) (err error) {
+	if d.Checks || d.Unread {
+		return d.dismissOfRun(l, q, in)
 	}
-	if err := partition.DismissFailedSignals(&l.state, in.addr, r.Until); err != nil {
+	if d.more, err = partition.DismissFailedSignals(&l.state, in.addr, d.Until); err != nil {
 		return err
 	}
 	l.answer(q, StartAnswer{}, nil)
 	return nil
 }
 
-// failedSignals counts and keeps the signals whose operations have failed, and deletes them when they are too old.
-// For that it goes through the task hubs that have any, when the leadership begins and when one is due.
+// failedSignals keeps the signals whose operations have failed, and the events that no run gets.
 type failedSignals struct {
 	*base
-	oldest time.Time       // when the oldest kept signal failed, as far as the round has seen; zero: there is none
-	done   bool            // no round is under way
-	after  history.TaskHub // the last one that the round has finished
-	lookAt time.Duration   // the next step begins no earlier, by the loop's uptime
+	kept uint64 // in this leadership
+	// none is set while the partition is known to have none. looked is set once it has been asked.
+	none, looked bool
+}
+
+// keepsUnhandled reports whether the cluster has [history.UnhandledLevel].
+func (b *base) keepsUnhandled() bool { return b.cfg.formatLevel() >= history.UnhandledLevel }
+
+// keep adds signals or events to the open entry.
+func (fs *failedSignals) keep(in *loadedInstance, failed ...history.FailedSignal) error {
+	var first uint64
+	if fs.keepsUnhandled() {
+		first = fs.epoch<<24 + fs.kept // no earlier row has had it
+	}
+	fs.kept, fs.none = fs.kept+uint64(len(failed)), false
+	return partition.KeepFailedSignals(&fs.state, in.addr, failed, first)
 }
 
 // record adds the failed signals of a run to the open entry.
@@ -113,74 +91,35 @@ func (fs *failedSignals) record(in *loadedInstance, j *job) error {
 	}
 	n := uint64(len(failed))
 	fs.whenCommitted(func() { fs.stats.FailedSignals += n })
-	fs.noteKept(fs.now)
-	return partition.KeepFailedSignals(&fs.state, in.addr, failed)
+	return fs.keep(in, failed...)
 }
 
 // keepEvent adds an event that has found no open run to the open entry. from names its sender.
 func (fs *failedSignals) keepEvent(in *loadedInstance, from string, event *history.EventRaised) error {
 	why := &history.Failure{Message: from + " sent it, but no run had the ID", NonRetriable: true}
-	if in.record != nil {
+	switch {
+	case in.record == nil:
+	case in.record.Status.Ended():
 		why.Type, why.Message = history.FailureEnded, fmt.Sprintf("%s sent it, but the run had ended as %s", from, in.record.Status)
+	default:
+		why.Type, why.Message = history.FailureFlooded, from+" sent it, but the run had too many unread events"
 	}
-	fs.noteKept(fs.now)
-	return partition.KeepFailedSignals(&fs.state, in.addr, []history.FailedSignal{{Operation: event.Name, Time: fs.now, Input: event.Input, Failure: why}})
+	return fs.keep(in, history.FailedSignal{Operation: event.Name, Time: fs.now, Input: event.Input, Failure: why})
 }
 
 // purge deletes what is kept for an ID, and reports whether there was any. It mostly needs no read.
 func (fs *failedSignals) purge(in *loadedInstance) (bool, error) {
-	if fs.done && fs.oldest.IsZero() {
+	if !fs.looked {
+		hub, err := partition.NextHubWithFailedSignals(&fs.state, fs.cfg.Partition, "")
+		if err != nil {
+			return false, err
+		}
+		fs.none, fs.looked = hub == "", true
+	}
+	if fs.none {
 		return false, nil
 	}
 	return partition.PurgeFailedSignals(&fs.state, in.addr)
-}
-
-func (fs *failedSignals) noteKept(failed time.Time) {
-	if !failed.IsZero() && (fs.oldest.IsZero() || failed.Before(fs.oldest)) {
-		fs.oldest = failed
-	}
-}
-
-// keptFrom returns when the age of a signal begins. A restore begins it again, as it does for retention.
-func (fs *failedSignals) keptFrom(failed time.Time) time.Time { return later(failed, fs.restored.At) }
-
-func (fs *failedSignals) due() time.Duration {
-	switch {
-	case !fs.done:
-		return fs.lookAt
-	case fs.oldest.IsZero():
-		return never
-	}
-	return max(fs.lookAt, fs.uptime+fs.keptFrom(fs.oldest).Add(history.FailedSignalAge).Sub(fs.now))
-}
-
-// step deletes some old signals of the next task hub.
-func (fs *failedSignals) step() error {
-	if fs.done {
-		fs.done, fs.after, fs.oldest = false, "", time.Time{}
-	}
-	hub, err := partition.NextHubWithFailedSignals(&fs.state, fs.cfg.Partition, fs.after)
-	if err != nil {
-		return err
-	}
-	if hub == "" {
-		fs.done, fs.lookAt = true, fs.uptime+retentionPause
-		return nil
-	}
-	until := fs.now.Add(-history.FailedSignalAge)
-	if fs.restored.At.After(until) {
-		until = time.Time{}
-	}
-	oldest, err := partition.ExpireFailedSignals(&fs.state, fs.cfg.Partition, hub, until)
-	if err != nil {
-		return err
-	}
-	if oldest.IsZero() || oldest.After(until) {
-		fs.after = hub
-		fs.noteKept(oldest)
-	}
-	fs.lookAt = fs.uptime + purgeRest
-	return fs.proposeIfFull()
 }
 
 // deleteFailedSignals deletes the failed signals of a task hub. They count as one instance.

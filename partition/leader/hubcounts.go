@@ -11,7 +11,7 @@ import (
 type HubCount struct {
 	Open  int64 // have not ended
 	Ended int64
-	// Bytes is the size of all histories, states of entities, and marks of used IDs.
+	// Bytes is the size of all histories, states of entities, failed signals, dropped events, and marks of used IDs.
 	Bytes int64
 }
 
@@ -43,11 +43,15 @@ func (l *Leader) HubCounts(ctx context.Context, req HubCountsRequest) (map[histo
 		if err != nil {
 			return err
 		}
-		return partition.ReadOtherSizes(s, l.loop.cfg.Partition, req.Hub, func(hub history.TaskHub, bytes int64) {
+		add := func(hub history.TaskHub, bytes int64) {
 			c := counts[hub]
 			c.Bytes += bytes
 			counts[hub] = c
-		})
+		}
+		if err := partition.ReadFailedSizes(s, l.loop.cfg.Partition, req.Hub, add); err != nil {
+			return err
+		}
+		return partition.ReadOtherSizes(s, l.loop.cfg.Partition, req.Hub, add)
 	})
 	return counts, err
 }

@@ -184,6 +184,9 @@ func (is *instances) removeReplaced(in *loadedInstance) error {
 	if in.replaced == nil {
 		return nil
 	}
+	if err := is.inherit(in); err != nil {
+		return err
+	}
 	if err := partition.ReplaceInstance(&is.state, in.addr, in.replaced, in.record); err != nil {
 		return err
 	}

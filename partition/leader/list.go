@@ -18,6 +18,7 @@ type InstancesRequest struct {
 	Filter    history.Filter
 	After     partition.Position // Next of the page before; zero: the first page
 	Limit     int                // instances in a page; a page may be shorter
+	Below     history.InstanceID `msgpack:",omitempty"` // see [partition.Search]; it needs [history.UnhandledLevel]
 	Payloads  bool               // read also their input, output and custom status
 }
 
@@ -80,7 +81,7 @@ func (l *Leader) Instances(ctx context.Context, req InstancesRequest) (page Inst
 		page.Instances = nil
 		bytes := 0
 		page.Next, err = partition.Search{
-			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, After: req.After, MaxRows: maxReads(req.Filter, history.NotGrouped),
+			Partition: l.loop.cfg.Partition, Hub: req.Hub, Filter: req.Filter, Below: req.Below, After: req.After, MaxRows: maxReads(req.Filter, history.NotGrouped),
 		}.Find(s, func(addr partition.Address, rec *partition.Record) (bool, error) {
 			if len(page.Instances) == req.Limit || bytes >= maxPageBytes || ctx.Err() != nil {
 				return false, ctx.Err()

@@ -44,9 +44,9 @@ func (dl *delivery) deliverWithStart(in *loadedInstance, sent *partition.OutboxM
 }
 
 // deliverOrKeep delivers an event that has come with a start. A failed run keeps it as untaken, for its rewind. After
-// another end, it is dropped like any event. If nobody keeps it as dropped, it is untaken then, too.
+// another end, it is dropped like any event.
 func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMessage, m *message) error {
-	if status := in.record.Status; !status.Ended() || status != history.Failed && keepsDropped(in, sent) {
+	if status := in.record.Status; status != history.Failed {
 		return dl.deliverOrDrop(in, sent, m)
 	}
 	if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
@@ -54,7 +54,7 @@ func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMess
 	}
 	dl.stats.UntakenEvents++
 	dl.discardRecorded(m)
-	return nil
+	return dl.instances.keepUnread(in)
 }
 
 // startNote returns the note with which the message of a request can move on from an open run, or nil.

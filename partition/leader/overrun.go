@@ -44,6 +44,9 @@ func (dl *delivery) deliverToFlooded(in *loadedInstance, m *message, why *histor
 		return dl.instances.post(in, m)
 	}
 	dl.stats.DroppedEvents++
+	if err := dl.failedSignals.keepEvent(in, "somebody", m.Event.Body.(*history.EventRaised)); err != nil {
+		return err
+	}
 	if err := dl.cancelForOverrun(in, cmp.Or(in.overrun(), why), 1); err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, waited bool) erro
 }
 
 // refuseRun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
-// it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check.
+// it does, because it is all that tells of the refusal. It also stays if it has inherited steps to check, or unread events.
 func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 	deletion := partition.Unqueued
 	if in.record.Status == history.Pending && in.record.HistoryOf == "" { // before the first commit, a local activity gets no key
@@ -103,7 +103,7 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 	if err := ep.endByServer(in, &history.ExecutionCompleted{Status: history.Failed, Failure: why}, nil); err != nil {
 		return err
 	}
-	if in.record.Parent == nil || in.record.KeptForCheck() {
+	if in.record.Parent == nil || in.record.IsKept() {
 		return nil
 	}
 	if err := partition.DeleteInstance(&ep.state, in.addr, in.record); err != nil {

@@ -43,6 +43,10 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	if err == nil && receipt == nil && update != nil {
 		receipt, err = q.tiedToEndedRun(l, in, since, until)
 	}
+	// A copy of an update with the same time is its first caller, who asks for the reply.
+	if receipt != nil && (update == nil || sent.After(receipt.Sent)) && partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, since, until) {
+		receipt = nil
+	}
 	switch {
 	case err != nil:
 		return false, err
@@ -91,7 +95,11 @@ func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.
 // remember stores the answer to a request with an identity.
 func (an *answers) remember(q *request, answer partition.Answer) {
 	if q.identity.Receipt {
-		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, partition.Receipt{Sent: q.identity.Sent, Answer: answer})
+		receipt := partition.Receipt{Sent: q.identity.Sent, Answer: answer}
+		if r, ok := q.command.(*RaiseRequest); ok && partition.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
+			receipt.Sum = partition.EventSum(an.cfg.secret(), an.addressOf(q), answer.Execution, r.Name, r.Data)
+		}
+		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, receipt)
 		return
 	}
 	partition.SetAnswer(&an.state, an.addressOf(q), partition.ByMinute, q.identity.ID, q.identity.Sent, answer)

@@ -12,7 +12,7 @@ import (
 // retention purges instances that ended long ago, as the settings of their task hub say. It walks
 // through the ended instances of each task hub from the oldest on, once for each status with a
 // retention, and remembers how far it is. So instances that stay are read once in a leadership, however
-// many stand in front of one that is due. A run that is [partition.Record.KeptForCheck] is never due.
+// many stand in front of one that is due. A run that [partition.Record.IsKept] is never due.
 type retention struct {
 	sweeper
 	archives archives
@@ -244,6 +244,9 @@ func (r *retention) remove(e partition.Ended, why partition.Deletion) (bool, err
 	}
 	if in.record == nil || in.fresh || !in.record.Status.Ended() || !in.record.Completed.Equal(e.Completed) {
 		return true, nil // it was purged or started again
+	}
+	if why == partition.Expired && in.record.HasUnread() { // it has ended under an older release
+		return true, r.purger.instances.keepUnread(in)
 	}
 	if in.job != nil || in.queued || in.unapplied > 0 || len(in.queries) > 0 {
 		return false, nil

@@ -56,6 +56,9 @@ type Instance struct {
 	Edition int `msgpack:",omitempty"`
 	// Restarts are the runs that restarts have replaced.
 	Restarts []history.RestartedRun `msgpack:",omitempty"`
+	// Ancestors and FirstCreated are those of [partition.Record].
+	Ancestors    []history.InstanceID `msgpack:",omitempty"`
+	FirstCreated time.Time            `msgpack:",omitempty"`
 	// Earlier are the executions before this one whose histories are kept, oldest first. Lists leave them out.
 	Earlier []history.EarlierExecution `msgpack:",omitempty"`
 	// Deadline is when the orchestration is canceled if it has not ended. Zero: never.
@@ -194,7 +197,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
-		OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
+		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }

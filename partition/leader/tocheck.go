@@ -17,8 +17,8 @@ func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*me
 	})
 }
 
-// dismissChecks forgets the steps that a person has checked.
-func (r *DismissRequest) dismissChecks(l *loop, q *request, in *loadedInstance) error {
+// dismissOfRun forgets the steps that a person has checked, or the unread events.
+func (r *DismissRequest) dismissOfRun(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil || in.entity != nil {
 		l.answer(q, StartAnswer{}, ErrNotFound)
 		return nil
@@ -28,11 +28,17 @@ func (r *DismissRequest) dismissChecks(l *loop, q *request, in *loadedInstance) 
 			return err
 		}
 	}
-	wasKept, ended, keep := in.record.KeptForCheck(), in.record.Completed, 0
+	wasKept, ended, keep := in.record.IsKept() || in.record.HasUnread(), in.record.Completed, 0
 	if l.cfg.Hub != nil {
 		keep = l.cfg.Hub(in.ref.Hub).KeepExecutions
 	}
-	if err := partition.DismissChecks(&l.state, in.addr, in.record, r.Until, keep); err != nil {
+	var err error
+	if r.Unread {
+		err = partition.DismissUnread(&l.state, in.addr, in.record, r.Until)
+	} else {
+		err = partition.DismissChecks(&l.state, in.addr, in.record, r.Until, keep)
+	}
+	if err != nil {
 		return err
 	}
 	if wasKept { // retention may have passed over it

@@ -111,22 +111,23 @@ func (is *instances) countUntaken(in *loadedInstance) error {
 			return err
 		}
 	}
-	return nil
+	return is.keepUnread(in)
 }
 
-// noteLate is called for a request whose instance has ended. The status shows an event whose sender gets no error. So
-// it is with an outbox, too, because the transaction has committed before.
+// noteLate is called for a request whose instance has ended. An event whose sender gets no error is dropped. The status
+// shows one from an outbox, because the transaction has committed before.
 func (is *instances) noteLate(in *loadedInstance, q *request) error {
 	r, ok := q.command.(*RaiseRequest)
 	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) {
 		return nil
 	}
-	if !r.RefuseEnded && q.orStart == nil && in.record.TracksMessages() { // nobody else has its data
-		if err := is.delivery.failedSignals.keepEvent(in, "a client", &history.EventRaised{Name: r.Name, Input: r.Data}); err != nil {
-			return err
-		}
-	}
 	is.stats.UntakenEvents++
+	if !r.RefuseEnded && q.orStart == nil { // nobody else has its data
+		return is.delivery.failedSignals.keepEvent(in, "a client", &history.EventRaised{Name: r.Name, Input: r.Data})
+	}
 	in.record.AddUntaken(history.Untaken{Name: r.Name, Arrived: is.now, Bytes: len(r.Data)})
-	return partition.SaveRecord(&is.state, in.addr, in.record)
+	if err := partition.SaveRecord(&is.state, in.addr, in.record); err != nil {
+		return err
+	}
+	return is.keepUnread(in)
 }

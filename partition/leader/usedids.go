@@ -128,8 +128,7 @@ func (dl *delivery) refuseStart(in *loadedInstance, old *partition.Record, start
 func (fs *failedSignals) keepStart(in *loadedInstance, old *partition.Record, from history.InstanceID, started *history.ExecutionStarted) error {
 	why := &history.Failure{Type: history.FailureExists, NonRetriable: true, Message: fmt.Sprintf(
 		"%q wanted to start %q, but the ID belongs to a run of %q that is %s", from, started.Name, old.Name, old.ShownStatus())}
-	fs.noteKept(fs.now)
-	return partition.KeepFailedSignals(&fs.state, in.addr, []history.FailedSignal{{Operation: "start " + started.Name, Time: fs.now, Input: started.Input, Failure: why}})
+	return fs.keep(in, history.FailedSignal{Operation: "start " + started.Name, Time: fs.now, Input: started.Input, Failure: why})
 }
 
 // freeIDs removes some marks that retention has left in a task hub. They count as one instance.

@@ -119,7 +119,6 @@ func (d *redeal) gather(ctx context.Context, id uint32, row func(key, value []by
 		return cmp.Or(ctx.Err(), fmt.Errorf("make partition %d: %w", id, d.writeError(err)))
 	}
 	d.report(rows)
-	d.droppedSignals.Add(g.DroppedSignals)
 	return nil
 }
 

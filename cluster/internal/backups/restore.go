@@ -58,10 +58,9 @@ type Source struct {
 
 // Restored is explained at Restored of package cluster.
 type Restored struct {
-	Cluster        string
-	Rows, Bytes    uint64
-	Partitions     int
-	DroppedSignals int64
+	Cluster     string
+	Rows, Bytes uint64
+	Partitions  int
 }
 
 // Partition is a partition of a backup.
@@ -81,9 +80,9 @@ func Restore(ctx context.Context, cfg RestoreConfig, from Source) (Restored, err
 	if err := local.FillDataDir(cfg.FS, cfg.DataDir, record, map[string][]byte{rollout.ReleasesFile: r.releases}, func(raftDir string) error { return r.fill(ctx, raftDir) }); err != nil {
 		return Restored{}, err
 	}
-	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load(), Partitions: len(r.layout.Partitions), DroppedSignals: r.droppedSignals.Load()}
+	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load(), Partitions: len(r.layout.Partitions)}
 	cfg.Logger.Info("restored a backup as a new cluster", "cluster", done.Cluster, "dir", cfg.DataDir, "rows", done.Rows, "bytes", done.Bytes,
-		"partitions", done.Partitions, "dropped_signals", done.DroppedSignals)
+		"partitions", done.Partitions)
 	return done, nil
 }
 
@@ -97,9 +96,8 @@ type restore struct {
 	// refuse each other's tokens.
 	lineage uint64
 	// old has the partitions of the backup, if the new cluster gets others.
-	old            *layout.Layout
-	droppedSignals atomic.Int64
-	releases       []byte // see [CutSettings].EntityReleases
+	old      *layout.Layout
+	releases []byte // see [CutSettings].EntityReleases
 
 	mu           sync.Mutex // protects answersSince
 	answersSince time.Time  // the latest [partition.Restoration].AnswersSince that was read

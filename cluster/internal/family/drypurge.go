@@ -18,7 +18,7 @@ var errEnoughPages = errors.New("the tree is too large for a preview")
 func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children bool, hasArchive bool) (history.Preview, error) {
 	dry := dryPurge{finder: childFinder{trees: ts}, seen: map[history.InstanceID]bool{in.Ref.ID: true}}
 	if children {
-		tree := treePurge{children: dry.children, purge: dry.count} // without helpers: one goroutine
+		tree := treePurge{children: dry.children, orphans: dry.finder.orphans, purge: dry.count} // without helpers: one goroutine
 		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: in.Ref}); err != nil && !errors.Is(err, errEnoughPages) {
 			return history.Preview{}, err
 		}

@@ -53,6 +53,13 @@ type child struct {
 	id      history.InstanceID
 	parent  *history.ParentInstance
 	created time.Time
+
+	ancestors []history.InstanceID
+	open      bool
+}
+
+func childOf(in *leader.Instance) child {
+	return child{in.Ref.ID, in.Parent, in.Created, in.Ancestors, !in.Status.Ended()}
 }
 
 // Each execution is a hash of the one before. These bound how many are computed for an instance that exists,
@@ -149,7 +156,7 @@ func (ts *Trees) collectChildren(ctx context.Context, hub history.TaskHub, filte
 				continue
 			}
 			if siblings, ok := of[in.Parent.Instance]; ok {
-				of[in.Parent.Instance] = append(siblings, child{in.Ref.ID, in.Parent, in.Created})
+				of[in.Parent.Instance] = append(siblings, childOf(in))
 			}
 		}
 		if cursor = list.Cursor; cursor == "" {

@@ -26,7 +26,7 @@ func (ts *Trees) Purge(ctx context.Context, req leader.PurgeRequest, children bo
 		return purge(ctx, req)
 	}
 	finder := childFinder{trees: ts}
-	t := treePurge{children: finder.purgesOfChildren, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
+	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
 	return t.run(ctx, req)
 }
 
@@ -36,8 +36,10 @@ type treePurge struct {
 	// children returns requests for some children of an instance, and where the next ones begin; 0: there
 	// are no more.
 	children func(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error)
-	purge    func(ctx context.Context, req leader.PurgeRequest) (int64, error)
-	helpers  chan struct{} // has an element for each goroutine that helps
+	// orphans returns requests for the descendants to which children has not led. It may be nil.
+	orphans func(ctx context.Context, root leader.PurgeRequest) ([]leader.PurgeRequest, error)
+	purge   func(ctx context.Context, req leader.PurgeRequest) (int64, error)
+	helpers chan struct{} // has an element for each goroutine that helps
 }
 
 // run purges the tree below an instance, and then the instance.
@@ -45,6 +47,15 @@ func (t *treePurge) run(ctx context.Context, req leader.PurgeRequest) (int64, er
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	req.Below = t.purgeBelow(ctx, req, fail)
+	if t.orphans != nil && ctx.Err() == nil {
+		some, err := t.orphans(ctx, req)
+		if err != nil {
+			return 0, err
+		}
+		for _, orphan := range some { // one by one, because one may be below another
+			req.Below += t.purgeChild(ctx, orphan, fail)
+		}
+	}
 	if ctx.Err() != nil {
 		return 0, context.Cause(ctx)
 	}
@@ -108,11 +119,15 @@ type childFinder struct {
 	// decisions that start children. Only the root can be a fork, and only one goroutine reads its history.
 	copying bool
 	copied  []int32
+	gaps    gaps
 }
 
 // purgesOfChildren returns requests for the children of an ended instance. It finds them in the history.
 func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
 	in, err := f.trees.Status(ctx, leader.StatusRequest{Instance: of.Instance, Run: of.Run})
+	if from == 0 && (err != nil || of.Parent != "" || in.Status.Ended()) {
+		f.gaps.note(of, in)
+	}
 	if err != nil || !in.Status.Ended() || !of.IsChild(in.Parent) {
 		return nil, 0, UnlessGone(err)
 	}
@@ -171,6 +186,7 @@ func (f *childFinder) withEarlierChildren(ctx context.Context, some []leader.Pur
 	if err != nil || parent.first == parent.last {
 		return some, err
 	}
+	f.gaps.lostHistory()
 	created := history.Period{From: in.Created.Add(-purgeClockLag), To: in.Completed.Add(purgeClockLag)}
 	children, err := f.trees.searchChildren(ctx, []lineage{parent}, created)
 	found := make(map[history.InstanceID]bool)

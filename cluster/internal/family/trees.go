@@ -12,8 +12,10 @@ import (
 type Trees struct {
 	Reader
 	// List returns the page of a list that begins at a cursor; empty: the first page.
-	List   func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (Page, error)
-	Router *route.Router
+	List func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (Page, error)
+	// ListBelow is like List for the runs that know an instance as an ancestor above their parent.
+	ListBelow func(ctx context.Context, of leader.InstanceRef, created history.Period, cursor string) (Page, error)
+	Router    *route.Router
 
 	childSearches childSearches
 	reaches       reaches

@@ -72,6 +72,21 @@ func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
 		if failed := w.failedSignals(w.nodes["b"]); len(failed) != accounts*each {
 			t.Errorf("%d failed signals, want %d", len(failed), accounts*each)
 		}
+
+		// What is dismissed stays so when its leader dies, and nothing else goes.
+		query := cluster.UnhandledQuery{Hub: "default", Filter: history.UnhandledFilter{ID: accountOf(1).ID()}}
+		list, err := by.Unhandled(w.within(time.Minute), query)
+		if err != nil || len(list.Signals) != each {
+			t.Fatalf("%d are listed for one account: %v", len(list.Signals), err)
+		}
+		if err := by.DismissFailedSignals(w.within(time.Minute), leader.DismissRequest{Entity: entityRef(accountOf(1).ID()), Until: list.Signals[0].Time}); err != nil {
+			t.Fatal(err)
+		}
+		w.start("c", 3)
+		w.crash("a")
+		if list, err = w.nodes["c"].Unhandled(w.within(time.Minute), cluster.UnhandledQuery{Hub: "default"}); err != nil || len(list.Signals) != (accounts-1)*each {
+			t.Errorf("%d are left, want %d: %v", len(list.Signals), (accounts-1)*each, err)
+		}
 	})
 }
 
@@ -86,10 +101,9 @@ func TestFailedSignalsAreRestoredAndDeletedWithTheirHub(t *testing.T) {
 			t.Errorf("the metric is %v", got)
 		}
 		w.crash("a")
-		time.Sleep(2 * history.FailedSignalAge) // the backup gets old
+		time.Sleep(14 * 24 * time.Hour) // the backup gets old
 
 		n = w.restore("new", backup)
-		time.Sleep(time.Second) // until leaders have looked for old signals
 		if failed := w.failedSignals(n); len(failed) != 1 || string(failed[0].Input) != "-5" || failed[0].Failure.Code != errFunds.ErrorCode() {
 			t.Fatalf("restored %+v", failed)
 		}

@@ -243,11 +243,11 @@ func TestPurgeTreeOfEarlierExecutions(t *testing.T) {
 		w.found("root", kin{Children: []kin{first, {ID: "runs"}}, Next: &kin{Children: ended("c2"), Next: &kin{Children: ended("c3"), Ends: true}}})
 		req := leader.PurgeRequest{Instance: refOf("root"), Identity: requestNow("purge")}
 		for range 2 {
-			if purged, err := a.Purge(w.within(time.Minute), req, true); err != nil || purged != 5 {
-				t.Errorf("%d purged, want 5: %v", purged, err)
+			if purged, err := a.Purge(w.within(time.Minute), req, true); err != nil || purged != 6 {
+				t.Errorf("%d purged, want 6: %v", purged, err)
 			}
 		}
-		w.expectListed(history.Filter{}, "old runs")
+		w.expectListed(history.Filter{}, "runs")
 	})
 }
 

@@ -197,8 +197,9 @@ func Restart(in leader.Instance, f RestartFacts) history.Preview {
 		s.add("The new instance gets another ID. This one has not ended, so both do the same work.")
 	}
 	if !f.NewID {
-		s.ofUntaken(in.Untaken)
-		s.add("Send the events and updates that it needs again, with new message IDs. A message with its old ID gets the old answer, and is not delivered.")
+		s.count(history.CountUntakenEvents(in.Untaken), "1 event that its code has not taken becomes a dropped event. No run gets it.",
+			"%d events that its code has not taken become dropped events; the oldest 20 keep their data. No run gets them.")
+		s.add("Send the events and updates that it needs again. They may have their old message IDs.")
 	}
 	s.ifChild(in, "Its parent %q does not get the new result.")
 	return history.Preview{Consequences: s, Incomplete: f.Incomplete}

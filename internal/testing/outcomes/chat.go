@@ -241,7 +241,7 @@ func (j judge) chat() {
 		case s.Do == RunAndUpdate && s.answered() && end.Status == history.Terminated && j.life() > 0:
 			// Its reply shows that it was received. The rewound code was ended before it got there again.
 		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no open run
-			if s.purged || noReceiver.excuses(slices.Contains(j.met, OldRules)) {
+			if s.purged {
 				unsure = append(unsure, s.Path)
 			} else {
 				missing = append(missing, s.Path)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -232,7 +233,7 @@ func (o *order) countDropped(e *evidence) error {
 		if err != nil {
 			return err
 		}
-		if f.Entity == e.root {
+		if f.Entity == e.root && !strings.HasSuffix(f.Failure.Message, "a new run has replaced it") { // the status has these, too
 			e.dropped++
 		}
 	}

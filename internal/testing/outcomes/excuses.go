@@ -25,7 +25,6 @@ const (
 	countsAsBegun   limit = "If a host is lost, or the turn of a local activity is given up, an attempt that may have begun counts as one that may have acted."
 	operatorKeeps   limit = "relies on no step that a saga has undone, unless the operator chooses that"
 	operatorRepeat  limit = "A restart, a fork, and a rewind that allows repeats can repeat effects."
-	noReceiver      limit = "Under the old rules, an orchestration that has ended or does not exist drops it."
 	staysUntaken    limit = "An event that the code has not taken stays in the status"
 	queryFails      limit = "A query fails while its code or its codec is unavailable."
 	permitsNotCalls limit = "Calls can arrive closer together than their permits were granted."

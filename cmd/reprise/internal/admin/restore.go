@@ -79,9 +79,8 @@ The data directory then needs room for a temporary second copy of the state.`,
 type restoredJSON struct {
 	Backup    backup.Backup `json:"backup"`
 	ClusterID string        `json:"clusterId"` // of the new cluster
-	// Partitions is how many the new cluster has. For DroppedSignals, see [cluster.Restored].
-	Partitions     int   `json:"partitions"`
-	DroppedSignals int64 `json:"droppedSignals,omitempty"`
+	// Partitions is how many the new cluster has.
+	Partitions int `json:"partitions"`
 }
 
 func restore(ctx context.Context, p *cli.Program, store backup.Store, id string, to cluster.RestoreConfig, output string) error {
@@ -103,11 +102,8 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 	if !b.Frozen && made.Partitions != b.Partitions {
 		p.Note("the cluster was not frozen for this backup, so what it did after %s is lost or runs again; if it still works, freeze it and back it up first", writtenAt(b.Time))
 	}
-	if made.DroppedSignals > 0 {
-		p.Note("dropped the %d oldest failed signals, because the merged partitions had more than one partition keeps; the backup still has them", made.DroppedSignals)
-	}
 	if output == "json" {
-		return p.PrintJSON(restoredJSON{b, made.Cluster, made.Partitions, made.DroppedSignals})
+		return p.PrintJSON(restoredJSON{b, made.Cluster, made.Partitions})
 	}
 	cli.Printf(p.Stdout, `Restored backup %s, made at %s: %d rows, %s.
 %s has the first node of the new cluster %s. Now

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -216,18 +217,23 @@ func countDue(ctx context.Context, c *client.Client, status history.Status, stay
 	return due, soon, err
 }
 
-// countPurged counts the orchestrations that fit a filter, without those that retention keeps for their steps to check.
+// countPurged counts the orchestrations that fit a filter, without those that retention keeps for a person.
 func countPurged(ctx context.Context, c *client.Client, f client.Filter) (int64, error) {
 	n, err := c.Count(ctx, f)
 	if n == 0 || err != nil {
 		return n, err
 	}
-	f.WaitsFor = history.WaitsForCheck.String()
+	f.WaitsFor = history.WaitsForUnread.String()
+	unread, err := c.Count(ctx, f)
+	if err != nil && !errors.Is(err, client.ErrInvalid) { // an older release keeps none
+		return 0, err
+	}
+	n, f.WaitsFor = max(n-unread, 0), history.WaitsForCheck.String()
 	for in, err := range c.List(ctx, f) {
 		if err != nil {
 			return 0, err
 		}
-		if in.KeptForCheck && n > 0 { // it may have ended since the count
+		if in.KeptForCheck && history.CountUntakenEvents(in.Untaken) == 0 && n > 0 { // it may have ended since the count
 			n--
 		}
 	}

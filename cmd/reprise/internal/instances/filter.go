@@ -42,7 +42,7 @@ func (f *filterFlags) flags(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.where, "where", nil, "only if a tag fits this `condition`, such as 'region in eu,us', 'sku^=AB-' (prefix), 'total>=100' or 'due<2027-01-31'; may be repeated. A date means 00:00 UTC, so to include all of a day, compare with the next one")
 	flags.StringVar(&f.parent, "parent", "", "only those that the orchestration or entity with this `ID` has started and follows")
 	flags.BoolVar(&f.topLevel, "top-level", false, "only those whose parent is no orchestration")
-	flags.StringVar(&f.waitsFor, "waits-for", "", "only if it waits for this `cause`: event:NAME, resend:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check or decision")
+	flags.StringVar(&f.waitsFor, "waits-for", "", "only if it waits for this `cause`: event:NAME, resend:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, unread or decision")
 	flags.StringVar(&f.failure, "failure", "", "only failed ones whose failure contains this `text`, in upper or lower case")
 	f.created.flags(flags, "created")
 	f.changed.flags(flags, "changed")

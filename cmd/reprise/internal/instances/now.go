@@ -167,10 +167,8 @@ func troubleText(t history.Trouble) cli.Layout {
 	}
 	row("Example", string(t.Example))
 	switch {
-	case t.Kind == history.TroubleSignal:
-		row("Next", `"reprise failed-signals" lists them, "reprise dismiss" deletes them`)
-	case t.Kind == history.TroubleEvent:
-		row("Next", `"reprise failed-signals --events" lists them, "reprise dismiss --events" deletes them`)
+	case history.UnhandledKind(t.Kind).Check() == nil:
+		row("Next", fmt.Sprintf(`"reprise unhandled --kind %s" lists them, "reprise dismiss" deletes them`, t.Kind))
 	case t.Kind == history.TroubleCanary:
 		row("Next", `"reprise releases" compares the releases`)
 	case t.Exact:

@@ -77,7 +77,7 @@ Print the ID of the new instance.
 Steps that have had their effect have it again, so a restart needs --allow-repeats. To keep
 them, rewind the run instead. Filters select no sub-orchestrations, unless you give --parent.
 
-The new instance gets none of the events that the old one has received, so send them again, with new message IDs.
+The new instance gets none of the events that the old one has received, so send them again.
 
 The new instance replaces the old one, which must have ended. With --new-id or --id, the
 old one stays as it is, and may still run.`,
