@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -111,7 +112,7 @@ func (es *entities) failFirst(in *loadedInstance, j *job, f *history.Failure) {
 	j.batch, j.err = history.Batch{State: j.entity.State, Results: []history.OperationResult{{Failure: f}}}, nil
 	if signal, ok := j.messages[0].Event.Body.(*history.EntityOperationSignaled); ok {
 		es.logger.Warn("a signaled operation failed", "taskhub", string(in.ref.Hub),
-			"entity", string(in.ref.ID), "operation", signal.Operation, "error", f.Message, "stack", f.Stack)
+			"entity", string(in.ref.ID), "operation", signal.Operation, private.FailureAttr(f))
 	}
 }
 
