@@ -134,6 +134,10 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 			fx.Sent = append(fx.Sent, childFailure(a, r, taskID, child.Execution, notQueued(child.Instance, err)))
 			return
 		}
+		if err := decision.CheckInstanceTags(b.Tags); err != nil && r.Worker != nil && r.Worker.RefusesTags && fx.again == nil {
+			fx.Sent = append(fx.Sent, childFailure(a, r, taskID, child.Execution, decision.Invalid(fmt.Errorf("start %q: %w", child.Instance, err))))
+			return
+		}
 	}
 	var start history.Body = started
 	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: decided.QueueAge, Unclear: child.Unclear}

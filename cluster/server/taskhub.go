@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -55,6 +56,9 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 	}
 	if m.GetName() == "" {
 		return req, fmt.Errorf("%w: start %q: the name of the orchestration is empty", leader.ErrInvalid, id)
+	}
+	if err := decision.CheckInstanceTags(m.GetTags()); err != nil {
+		return req, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	reuse, err := reusePolicy(m.GetOrchestrationIdReusePolicy())
 	if err != nil {
