@@ -178,3 +178,29 @@ func TestCallWithMessageIDRunsOnce(t *testing.T) {
 		wantKinds(t, err, client.ErrReplyGone)
 	})
 }
+
+func TestActivityRepeatsARefusedUpdate(t *testing.T) {
+	door, knock := reprise.NewOrchestrator[int, int]("door"), reprise.NewUpdate[int, int]("knock")
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, door, func(o *reprise.Orchestration, _ int) (int, error) {
+			closed := error(errBounced)
+			knock.Check(o, func(int) error { return closed })
+			knock.Handle(o, func(n int) (int, error) { return n, nil })
+			closed = o.Sleep(30 * time.Second)
+			return 0, o.Sleep(time.Hour)
+		})
+		sender := bindSender(r, func(ctx context.Context, c *client.Client, _ int) (string, error) {
+			if _, err := client.Update(ctx, c, "door", knock, 1); err != nil {
+				return "", errOnceMore
+			}
+			return "open", nil
+		}, reprise.Retry(2, time.Minute))
+		c := reprisetest.Start(t, r).Client()
+		_, err := client.Run(t.Context(), c, door, 0, client.WithID("door"))
+		wantKinds(t, err, nil)
+		if got, err := client.Execute(t.Context(), c, sender, 0); got != "open" || err != nil {
+			t.Errorf("the second attempt has got %q, %v", got, err)
+		}
+	})
+}

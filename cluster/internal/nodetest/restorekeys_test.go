@@ -121,7 +121,12 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 		return problemOf(remitting.StartDetached(o, r))
 	},
 	"named-child": func(o *reprise.Orchestration, r remittance) error {
-		return problemOf(remitting.Call(o, r, reprise.ChildID(history.InstanceID(r.Run+"-"+r.Invoice))))
+		for n := 0; ; n++ { // an invoice that comes again needs another ID
+			_, err := remitting.Call(o, r, reprise.ChildID(history.InstanceID(fmt.Sprint(r.Run, "-", r.Invoice, "-", n))))
+			if !errors.Is(err, reprise.ErrInstanceExists) {
+				return err
+			}
+		}
 	},
 	"request": func(o *reprise.Orchestration, r remittance) error {
 		r.Key = door.NewKey(o, []byte(r.Invoice)) // as package durablehttp does

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -34,7 +35,7 @@ func TestHubParksCodeThatDoesNotFit(t *testing.T) {
 	})
 }
 
-func TestHubLogsTheRefusedStartOfAnEntity(t *testing.T) {
+func TestHubKeepsTheRefusedStartOfAnEntity(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "sync", 0))
@@ -51,8 +52,9 @@ func TestHubLogsTheRefusedStartOfAnEntity(t *testing.T) {
 		}}
 		p.operate(p.next(), "1", start, start)
 		time.Sleep(time.Second) // of simulated time
-		if n := strings.Count(w.logged(), "an ended run has that ID"); n != 1 {
-			t.Errorf("%d warnings for two starts", n)
+		kept, err := w.nodes["n2"].FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: ref.Hub, Events: true})
+		if err != nil || len(kept.Signals) != 2 || !strings.Contains(kept.Signals[0].Failure.Message, "@box@a") {
+			t.Errorf("of two starts, these are kept: %+v, %v", kept.Signals, err)
 		}
 	})
 }
@@ -84,9 +86,14 @@ func TestHubKeepsEndedRuns(t *testing.T) {
 			}
 			p.decide(child, failActionOf("Error"))
 		}
-		p.decide(p.next(), childAction(3, "order"))
-		if e := lastNew(p.next()); e.GetSubOrchestrationInstanceFailed() == nil {
-			t.Errorf("a child with the ID of another run gave %v", e)
+		p.decide(p.next(), childAction(3, "own"))
+		p.decide(p.next(), endAction(history.Completed, "1"))
+		turn := p.next()
+		for i, id := range []string{"own", "order"} { // its own completed child, and another run
+			p.decide(turn, childAction(int32(4+i), id))
+			if turn = p.next(); lastNew(turn).GetSubOrchestrationInstanceFailed() == nil {
+				t.Errorf("a child with the used ID %q gave %v", id, lastNew(turn))
+			}
 		}
 	})
 }
