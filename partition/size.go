@@ -23,7 +23,7 @@ const sizeStep = 64 << 10
 func (r *Record) countedSize() int64 {
 	size := r.Bytes + r.StoredBytes + r.Streams.Bytes + earlierBytes(r.Earlier)
 	if r.keepsUnread && r.Kept > 0 {
-		size += min(r.BufferedBytes, maxUntakenBytes)
+		size += min(r.BufferedBytes, maxCopiedBytes+maxUntakenBytes)
 	}
 	if r.Listing.Moves() {
 		size -= size % sizeStep

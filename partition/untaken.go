@@ -14,6 +14,13 @@ const (
 	untakenRowBytes = 1 << 10
 )
 
+// keepsInbox reports whether an end keeps so many events of an inbox, even beyond maxUntakenBytes. These are as many as
+// clients may leave waiting, because a leader may keep a backlog out of the history.
+func keepsInbox(events, bytes int64) bool { return events <= 10_000 && bytes <= maxCopiedBytes }
+
+// KeepsInboxAtEnd reports whether the instance would keep the data of all its stored events if it ended now.
+func (r *Record) KeepsInboxAtEnd() bool { return keepsInbox(r.Stored, r.StoredBytes) }
+
 // AddUntaken adds an event to those that an ended instance has not taken. The caller writes the record.
 func (r *Record) AddUntaken(u history.Untaken) {
 	if len(r.Untaken) == 0 { // an earlier release has kept only the numbers
@@ -132,11 +139,15 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	}
 	var events []history.Event
 	r.BufferedBytes = 0
-	for _, m := range t.Untaken {
+	bytes := int64(0)
+	for i, m := range t.Untaken {
 		u, _ := history.UntakenOf(m.Event)
 		u.Bytes += m.omitted - m.omittedStart
 		r.AddUntaken(u)
-		if !r.reserveUntaken(m.PayloadBytes()) {
+		bytes += payloadBytes(m)
+		if keepsInbox(int64(i+1), bytes) {
+			r.BufferedBytes += payloadBytes(m) + untakenRowBytes
+		} else if !r.reserveUntaken(m.PayloadBytes()) {
 			continue
 		}
 		if err := RestorePayload(s, a, m); err != nil {
@@ -152,7 +163,9 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 
 // reserveUntaken counts an event of an ended instance, and reports whether there is room for its data.
 func (r *Record) reserveUntaken(bytes int) bool {
-	r.BufferedBytes += int64(bytes + untakenRowBytes)
+	if r.BufferedBytes <= maxUntakenBytes { // it counts as stored bytes, so it stops just above the limit
+		r.BufferedBytes = min(r.BufferedBytes+int64(bytes+untakenRowBytes), maxUntakenBytes+1)
+	}
 	return r.BufferedBytes <= maxUntakenBytes
 }
 
