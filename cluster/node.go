@@ -305,7 +305,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.endForReplace(n.ctx) })
 	n.tasks.Go(func() { n.dropReplaced(n.ctx) })
 	n.tasks.Go(func() { n.control.Fitness.Run(n.ctx) })
-	n.tasks.Go(func() { n.space.Run(n.ctx, &n.share) })
+	n.tasks.Go(func() { n.space.Run(n.ctx, n.host, &n.share) })
 	n.tasks.Go(func() { n.replicas.DropLeftovers(n.ctx, n.layouts, n.askAll) })
 	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })

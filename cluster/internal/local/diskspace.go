@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/internal/background"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -23,8 +24,19 @@ import (
 // node whose disk is full ends. Therefore leaders refuse new work before that, and hold everything
 // when nearly nothing is left ([leader.Space]).
 
-// diskPause is how often a node looks at its disk.
-const diskPause = 2 * time.Second
+// A node looks at its disk before writes at fillRate (bytes a second) could make it low, within these bounds.
+const (
+	fillRate                  = 1 << 30
+	leastDiskPause, diskPause = 100 * time.Millisecond, 2 * time.Second
+)
+
+// Stores are what takes the space, as [raftlog.Host] does.
+type Stores interface {
+	// SpaceNeeded returns how much of the free space they will use without any new work.
+	SpaceNeeded() uint64
+	// FreeSpace makes them free the space of deleted data. It does not block.
+	FreeSpace()
+}
 
 // lowSpace is how much must be free on a disk of some size for new instances: 5 % of it, between
 // 1 and 2 GiB, but never more than a quarter of the disk.
@@ -41,19 +53,28 @@ type DiskState struct {
 	Full       bool `json:",omitempty"` // less than noSpace is free
 }
 
-// next returns the state after a look at the disk. A state ends only when there is clearly enough
-// space, so that it does not change to and fro.
-func (s DiskState) next(u vfs.DiskUsage) DiskState {
+// next returns the state after a look at the disk. What the stores need does not count as free. A state ends only when
+// there is clearly enough space, so that it does not change to and fro.
+func (s DiskState) next(u vfs.DiskUsage, needed uint64) DiskState {
 	below := func(limit uint64, was bool) bool {
 		if was {
 			limit += limit / 8
 		}
-		return u.AvailBytes < limit
+		return u.AvailBytes < limit+needed
 	}
 	return DiskState{
 		Free: u.AvailBytes, Size: u.TotalBytes,
 		Low: below(lowSpace(u.TotalBytes), s.Low), Full: below(noSpace(u.TotalBytes), s.Full),
 	}
+}
+
+// pause returns the time until the next look.
+func (s DiskState) pause() time.Duration {
+	if s.Size == 0 {
+		return diskPause
+	}
+	seconds := (float64(s.Free) - float64(lowSpace(s.Size))) / fillRate
+	return max(time.Duration(min(seconds, diskPause.Seconds())*float64(time.Second)), leastDiskPause)
 }
 
 // DiskSpace watches the space on the disk of the data directory. It is safe for concurrent use.
@@ -77,21 +98,17 @@ func NewDiskSpace(log *slog.Logger, data *DataDir, members *Members, announce, r
 
 // Run watches the disk until ctx is done, or for ever if the file system does not know its space.
 // The work of share is urgent while any node has little space, because a follower needs the purges of its leaders.
-func (d *DiskSpace) Run(ctx context.Context, share *background.Share) {
-	ticker := time.NewTicker(diskPause)
-	defer ticker.Stop()
-	for d.look() {
+func (d *DiskSpace) Run(ctx context.Context, stores Stores, share *background.Share) {
+	for d.look(stores) {
 		share.SetUrgent(d.State().Low || slices.ContainsFunc(d.members.Others(), func(m gossip.Member) bool { return m.DiskLow }))
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, d.State().pause()) {
 			return
-		case <-ticker.C:
 		}
 	}
 }
 
 // look looks at the disk. It returns false if the file system does not know its space.
-func (d *DiskSpace) look() bool {
+func (d *DiskSpace) look(stores Stores) bool {
 	usage, err := d.data.fs.GetDiskUsage(d.data.path)
 	if errors.Is(err, vfs.ErrUnsupported) {
 		return false
@@ -100,9 +117,10 @@ func (d *DiskSpace) look() bool {
 		d.log.Warn("could not read how much space is free", "dir", d.data.path, "error", err)
 		return true
 	}
+	needed := stores.SpaceNeeded()
 	d.mu.Lock()
 	before := d.state
-	d.state = before.next(usage)
+	d.state = before.next(usage, needed)
 	now := d.state
 	d.mu.Unlock()
 	if now.Low != before.Low || now.Full != before.Full {
@@ -120,10 +138,10 @@ func (d *DiskSpace) look() bool {
 	if now.Full {
 		d.release()
 	}
-	if !now.Low {
-		if err := d.data.reserve(usage); err != nil {
-			d.log.Warn("could not reserve space on the disk", "dir", d.data.path, "error", err)
-		}
+	if now.Low {
+		stores.FreeSpace()
+	} else if err := d.data.reserve(usage); err != nil {
+		d.log.Warn("could not reserve space on the disk", "dir", d.data.path, "error", err)
 	}
 	return true
 }

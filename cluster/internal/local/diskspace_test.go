@@ -49,7 +49,7 @@ func TestStartWithFullDisk(t *testing.T) {
 	d := open()
 	look := func() {
 		w := DiskSpace{self: "n1", log: slog.New(slog.DiscardHandler), data: d, announce: func() {}, release: func() {}}
-		if !w.look() {
+		if !w.look(idleStores{}) {
 			t.Fatal("the disk does not know its space")
 		}
 	}
@@ -93,7 +93,7 @@ func TestDiskLimits(t *testing.T) {
 		free uint64
 		low  bool
 	}{{2 << 30, false}, {2<<30 - 1, true}, {2<<30 + 1, true}, {2<<30 + 2<<30/8, false}} {
-		if s = s.next(vfs.DiskUsage{AvailBytes: step.free, TotalBytes: diskSize}); s.Low != step.low {
+		if s = s.next(vfs.DiskUsage{AvailBytes: step.free, TotalBytes: diskSize}, 0); s.Low != step.low {
 			t.Errorf("%d free: %+v", step.free, s)
 		}
 	}
@@ -137,6 +137,11 @@ func (n neighbour) Members() []gossip.Member {
 	return []gossip.Member{{Name: "n2", DiskLow: n.diskLow}}
 }
 
+type idleStores struct{}
+
+func (idleStores) SpaceNeeded() uint64 { return 0 }
+func (idleStores) FreeSpace()          {}
+
 func TestBackgroundWorkDoesNotRestWhileADiskIsLow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -155,7 +160,7 @@ func TestBackgroundWorkDoesNotRestWhileADiskIsLow(t *testing.T) {
 		}{{1 << 30, false, false}, {diskFine, false, true}, {diskFine, true, false}} {
 			mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: c.free, TotalBytes: diskSize})
 			members := NewMembers("n1", neighbour{diskLow: c.otherLow})
-			NewDiskSpace(slog.New(slog.DiscardHandler), d, members, func() {}, func() {}).Run(oneLook, &share)
+			NewDiskSpace(slog.New(slog.DiscardHandler), d, members, func() {}, func() {}).Run(oneLook, idleStores{}, &share)
 			if rest := share.Rest(time.Second); rest > 0 != c.rests {
 				t.Errorf("%+v: the rest is %v", c, rest)
 			}
