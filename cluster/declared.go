@@ -75,3 +75,15 @@ func (n *Node) mayRun(hub history.TaskHub, release string) bool {
 	return !n.members.AllInformed() || releaseOfProgram(programOf(n.cfg)) == release || slices.Contains(n.connectedReleases(hub), release) ||
 		slices.ContainsFunc(n.members.Others(), func(m Member) bool { return releaseOfProgram(n.members.ProgramOf(m.Name)) == release })
 }
+
+// differingSchedules returns the schedules of a task hub that do not do what their code declares.
+func (n *Node) differingSchedules(ctx context.Context, hub history.TaskHub) ([]history.Trouble, error) {
+	return n.diagnosis.schedules.Troubles(hub, func(cursor string) (map[history.InstanceID]history.Payload, string, error) {
+		list, err := n.Entities(ctx, EntitiesQuery{Hub: hub, Prefix: schedule.EntityID(""), State: true, Limit: maxEntitiesPage, Token: cursor})
+		states := make(map[history.InstanceID]history.Payload)
+		for _, e := range list.Entities {
+			states[e.Ref.ID] = e.State
+		}
+		return states, list.Token, err
+	})
+}

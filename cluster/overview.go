@@ -55,8 +55,12 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	if err != nil {
 		return history.Overview{}, err
 	}
+	differing, err := n.differingSchedules(ctx, hub)
+	if err != nil {
+		return history.Overview{}, err
+	}
 	d, told, err := n.describeWithInfo(ctx)
-	o.Troubles, o.NodeProblems = slices.Concat(o.Troubles, paused, preflightTroubles(d), n.withheldByGoWorkers(hub)), append(nodeProblems(d), overloadProblems(hub, told)...)
+	o.Troubles, o.NodeProblems = slices.Concat(o.Troubles, paused, differing, preflightTroubles(d), n.withheldByGoWorkers(hub)), append(nodeProblems(d), overloadProblems(hub, told)...)
 	var drops []local.Drop
 	for _, info := range told {
 		drops = append(drops, info.Drops...)

@@ -23,6 +23,7 @@ func TestScheduleThatDiffersFromItsCode(t *testing.T) {
 		spec.Cron = "@weekly"
 		_, err := s.client.Schedules().Declare(s.t.Context(), spec, "v2")
 		s.must(err)
+		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "differs from its code")
 		s.expect(s.ask("schedule?hub=shop&name=n", nil), http.StatusOK, "Reset to the code")
 		s.expect(s.ask("act?hub=shop&schedule=n&action=reset", nil), http.StatusOK, "Loses the settings")
 	})

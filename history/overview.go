@@ -44,6 +44,7 @@ const (
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity, between partitions or for an activity
 	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes or Go workers
 	TroubleCanary    = "canary"    // the canary, which Name names, has stopped itself or is misnamed; Count is 1
+	TroubleSchedule  = "schedule"  // the schedule that Name names differs from its code; Count is 1
 	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity
 	TroubleLock      = "lock"      // a long wait for a locked entity
 	TroubleSkipped   = "skipped"   // orchestrations have skipped an event that did not fit, and still wait for it

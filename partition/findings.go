@@ -98,7 +98,7 @@ func (f *Findings) Overview() history.Overview {
 }
 
 var worstFirst = []string{
-	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleDecision, history.TroubleCapacity, history.TroublePreflight, history.TroubleCanary,
+	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleDecision, history.TroubleCapacity, history.TroublePreflight, history.TroubleCanary, history.TroubleSchedule,
 	history.TroubleActivity, history.TroubleLock, history.TroubleSkipped, history.TroubleHeld, history.TroubleDropped, history.TroubleToCheck, history.TroubleUnread, history.TroubleFailed, history.TroubleSignal, history.TroubleEvent, history.TroubleSuspended, history.TroubleUnchecked,
 }
 

@@ -52,8 +52,9 @@ func (p priceList) bills(price int, shown bool) {
 	if got := string(v.Spec.Target.Input); err != nil || got != strconv.Itoa(price) {
 		p.t.Errorf("the price is %s, want %d: %v", got, price, err)
 	}
-	if got := v.Declared.Status == schedule.Differs; got != shown {
-		p.t.Errorf("it is %+v", v.Declared)
+	o, err := p.nodes["a"].Overview(p.within(time.Minute), "default")
+	if got := len(o.Troubles) == 1 && o.Troubles[0].Kind == "schedule" && o.Troubles[0].Name == "billing"; err != nil || got != shown {
+		p.t.Errorf("the troubles are %+v, want the schedule: %v; %v", o.Troubles, shown, err)
 	}
 }
 

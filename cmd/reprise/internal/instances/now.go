@@ -169,6 +169,8 @@ func troubleText(t history.Trouble) cli.Layout {
 	switch {
 	case history.UnhandledKind(t.Kind).Check() == nil:
 		row("Next", fmt.Sprintf(`"reprise unhandled --kind %s" lists them, "reprise dismiss" deletes them`, t.Kind))
+	case t.Kind == history.TroubleSchedule:
+		row("Next", `"reprise schedule show" has its settings, "reprise schedule reset" gives it those of the code`)
 	case t.Kind == history.TroubleCanary:
 		row("Next", `"reprise releases" compares the releases`)
 	case t.Exact:
