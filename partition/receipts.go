@@ -46,6 +46,13 @@ func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
 	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), c.W.Bytes())
 }
 
+// RenewReceipt gives a receipt, which is in one of the days from since to until, the time of a later copy of its request.
+func RenewReceipt(s Store, a Address, request string, r Receipt, sent, now, since, until time.Time) {
+	deleteReceipts(s, a, &history.UpdateRequested{Request: request, Sent: since}, until)
+	r.Sent = sent
+	SetReceipt(s, a, request, now, r)
+}
+
 // ReadReceipt returns the receipt that answers a request, or nil. It looks into the days from since to until.
 //
 // A success answers each copy of the request. A refusal answers those that were not first sent later. So a copy

@@ -43,8 +43,9 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	if err == nil && receipt == nil && update != nil {
 		receipt, err = q.tiedToEndedRun(l, in, since, until)
 	}
-	// A copy of an update with the same time is its first caller, who asks for the reply.
-	if receipt != nil && (update == nil || sent.After(receipt.Sent)) && partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, since, until) {
+	// A copy of an update with the same time is its first caller, who asks for the reply. One from an outbox is an old
+	// row, which its relay sends again after a crash or a restore.
+	if receipt != nil && (update == nil && q.identity.Direct || sent.After(receipt.Sent)) && partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, since, until) {
 		receipt = nil
 	}
 	switch {
@@ -63,6 +64,10 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		}
 		call.answerAgain(l, q, u)
 	case receipt != nil:
+		// The outbox may send this copy again for days, so the receipt must last as long as if the copy had made it.
+		if receipt.Code == codeOK && !q.identity.Direct && partition.IsMessageRequest(q.identity.ID) && sent.After(receipt.Sent) && !sent.After(until) {
+			partition.RenewReceipt(&l.state, in.addr, q.identity.ID, *receipt, sent, l.now, since, until)
+		}
 		l.answer(q, StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
 	case sent.Before(since):
 		// No [ExpiredError]: the caller cannot know that no other sender has had success.
