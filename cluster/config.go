@@ -322,7 +322,7 @@ func (c Config) withDefaults() (Config, error) {
 		logger := c.Logger
 		c.OnFatal = func(err error) {
 			if errors.Is(err, ErrReplacing) {
-				os.Exit(9) // systemd restarts no node after 7
+				os.Exit(9)
 			}
 			logger.Error("node cannot go on", "error", err)
 			os.Exit(7)

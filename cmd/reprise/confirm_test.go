@@ -25,7 +25,7 @@ func TestFiltersNeedConsent(t *testing.T) {
 		{"terminate --name other", "", cli.ExitOK, "terminate 0 ", "Running"},
 		{"suspend --name split", "", cli.ExitOK, "suspend 1 ", "Suspended"},
 		{"terminate --name split", "y\n", cli.ExitOK, "[y/N]", "Terminated"},
-		{"restart --name split", "", cli.ExitRefused, "add --yes", "Terminated"},
+		{"restart --name split --allow-repeats", "", cli.ExitRefused, "add --yes", "Terminated"},
 		{"purge --name split", "", cli.ExitRefused, "would purge 1 orchestration: 1 Terminated;", "Terminated"},
 		{"hub delete default", "n\n", cli.ExitRefused, "[y/N]", "Terminated"},
 		{"purge --name split --expect 1", "", cli.ExitOK, "purge 1 ", "no such instance"},

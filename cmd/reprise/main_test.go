@@ -225,8 +225,6 @@ func TestExitCodesAndOutput(t *testing.T) {
 
 		{args: "cluster remove", code: 2, stderr: "accepts 1 arg"},
 		{args: "cluster remove n2", code: 5, stderr: "n2 is alive"},
-		{args: "cluster remove n2 --force", code: 0, stderr: "gossip key",
-			stdout: "n2 is removed, and its certificates are revoked. \"reprise cluster\" shows how other nodes take over its replicas.\n"},
 		{args: "cluster remove n2 --force --keep-certificates", code: 0, stdout: "n2 is removed. \"reprise cluster\" shows how other nodes take over its replicas.\n"},
 		{args: "cluster revoke sha256:12", code: 2, stderr: "64 hexadecimal digits"},
 		{args: "cluster revoke missing.crt", code: 2, stderr: "read the certificate"},

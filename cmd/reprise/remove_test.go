@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
@@ -28,4 +30,12 @@ func (b *backend) RevokeNode(ctx context.Context, name string, force bool) ([]st
 
 func (b *backend) Revocations(context.Context) (certs.Revoked, error) {
 	return certs.Revoked{}.WithNode("n2", time.Unix(1, 0))
+}
+
+func TestRemoveRevokes(t *testing.T) {
+	serve(t)
+	got := try(t, "", "cluster", "remove", "n2", "--force")
+	if got.code != 0 || !strings.Contains(got.stdout, "n2 is removed, and its certificates are revoked") || !strings.Contains(got.stderr, "gossip key") {
+		t.Errorf("%+v", got)
+	}
 }
