@@ -352,9 +352,10 @@ func NextVersion(version string) ContinueOption {
 func (o *Orchestration) HistoryLength() int { return o.h.HistoryLength() }
 
 // ShouldContinueAsNew reports whether the history is long: 10,000 events, or payloads of 8
-// MiB in total. The orchestrator should then call [Orchestrator.ContinueAsNew] when it
-// can. Otherwise it continues to work, but takes longer to load. The result is the same on
-// replay.
+// MiB in total. It waits until the input and the unread messages, with which the next
+// execution would begin, are at most half of it. The orchestrator should then call
+// [Orchestrator.ContinueAsNew] when it can. Otherwise it continues to work, but takes longer
+// to load. The result is the same on replay.
 func (o *Orchestration) ShouldContinueAsNew() bool { return o.h.IsHistoryLong() }
 
 // continuation is the error of an orchestrator that continues as new.
