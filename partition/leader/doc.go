@@ -26,7 +26,7 @@
 //   - Entries of the log: store.go, entry.go, gather.go, gatherworkers.go, propose.go, release.go, tempo.go,
 //     oversized.go
 //   - All requests: request.go, validate.go, answers.go, receipts.go, largerequests.go
-//   - Starts and messages: start.go, generations.go, mismatch.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
+//   - Starts and messages: start.go, usedids.go, mismatch.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
 //     refusals.go, replies.go, queries.go
 //   - Requests of operators: cancel.go, terminate.go, suspend.go, restart.go, rewind.go, guard.go, kept.go, fork.go,
 //     repair.go, letfail.go, tocheck.go, forecast.go, strayturns.go

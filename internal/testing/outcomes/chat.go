@@ -262,6 +262,9 @@ func (j judge) chat() {
 			}
 		}
 	}
+	if left := history.CountUntakenEvents(end.Untaken); end.Status.Ended() && end.unread < left {
+		j.complain(messageCountsOnce, "%s has left %d events unread, and %d wait for a person", end.ID, left, end.unread)
+	}
 	shown := j.dropped
 	for _, u := range end.Untaken {
 		if !u.Update && u.Bytes > 0 {

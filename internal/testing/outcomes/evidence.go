@@ -134,6 +134,7 @@ type evidence struct {
 // run is what callers are told about an instance.
 type run struct {
 	client.Instance
+	unread   int // see [order.countUnread]
 	life     int // in which it has ended
 	job      job
 	seen     report // nil if the code has not come to its end
@@ -201,7 +202,7 @@ func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
 		if len(r.CustomStatus) > 0 {
 			err = json.Unmarshal(r.CustomStatus, &r.seen)
 		}
-		return r, err
+		return r, errors.Join(err, o.countUnread(&r))
 	}
 	err = json.Unmarshal(r.Input, &r.job)
 	if len(r.CustomStatus) > 0 && r.Status != history.Terminated {
@@ -223,6 +224,22 @@ func readFinal[T any](o *order, id reprise.InstanceID, s reprise.Stream[T], into
 		}
 	}
 	return err
+}
+
+// countUnread counts the unread events of an ended run that the task hub lists for a person.
+func (o *order) countUnread(r *run) error {
+	if !r.Status.Ended() || len(r.Untaken) == 0 {
+		return nil
+	}
+	for u, err := range o.client.Unhandled(o.ctx, history.UnhandledFilter{Kinds: []history.UnhandledKind{history.UnhandledUnread}, IDPrefix: r.ID}) {
+		if err != nil {
+			return err
+		}
+		if u.Entity == r.ID {
+			r.unread += int(max(u.More, 1))
+		}
+	}
+	return nil
 }
 
 func (o *order) countDropped(e *evidence) error {
