@@ -278,7 +278,7 @@ func TestRedealFailures(t *testing.T) {
 			{what: "no room for stores", source: backup, op: errorfs.OpCreate, file: "spool/2-", want: cluster.ErrNotWritable},
 		} {
 			disk := vfs.NewMem()
-			cfg := cluster.RestoreConfig{Name: "x", DataDir: "/data", Partitions: 7, Logger: w.logger()}
+			cfg := cluster.RestoreConfig{Name: "x", DataDir: "/data", Partitions: 7, Resume: true, Logger: w.logger()}
 			cfg.FS = errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if c.file != "" && op.Kind == c.op && strings.Contains(op.Path, c.file) {
 					return broken

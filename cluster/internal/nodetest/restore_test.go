@@ -274,7 +274,7 @@ func TestRestoreFailures(t *testing.T) {
 				}
 			}, cluster.ErrCorrupt},
 		} {
-			cfg := cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: vfs.NewMem(), Logger: w.logger()}
+			cfg := cluster.RestoreConfig{Name: "x", DataDir: "/data", FS: vfs.NewMem(), Resume: true, Logger: w.logger()}
 			source := backup
 			c.change(&source)
 			_, err := cluster.Restore(t.Context(), cfg, source)
