@@ -103,7 +103,7 @@ func TestCommandsExpandPaths(t *testing.T) {
 			t.Errorf("%s: %+v", args, got)
 		}
 	}
-	if got := startedBy(b); got != "i=1 p1=1" {
+	if got := startedBy(b); got != "i=1 p=1" {
 		t.Errorf("started %q", got)
 	}
 
