@@ -127,6 +127,7 @@ func restore(ctx context.Context, from Store, id string, progress func(Progress)
 	if err == nil {
 		t := a.tracker(progress)
 		made, err = build(cluster.RestoreSource{
+			Cluster:     e.cluster,
 			FormatLevel: a.FormatLevel,
 			Settings:    a.Settings,
 			Partitions:  a.cutPartitions(),

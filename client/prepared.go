@@ -140,6 +140,9 @@ type Receipt struct {
 var ErrOtherCluster = fmt.Errorf("%w: the request is for another cluster", ErrRefused)
 
 // ClusterID returns the ID of the cluster that answers now. Unlike [Client.Cluster], it needs no role.
+//
+// A restored cluster shares the first half of its ID with the old one. Only such a cluster has the old receipts, so send
+// delivered requests again to no other.
 func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	what := c.general("cluster-id", "ask for the ID of the cluster")
 	m, err := ask(ctx, c, what, reprisev1.NewRepriseServiceClient, reprisev1.RepriseServiceClient.GetRoutes, &reprisev1.GetRoutesRequest{})

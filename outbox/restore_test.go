@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/internal/clusterid"
 )
 
 // site is one address, behind which a restore replaces the cluster.
@@ -97,6 +98,29 @@ func TestRestoreLosesNoDeliveredRow(t *testing.T) {
 	})
 }
 
+// A cluster that is not from a backup of the old one has no receipts, so each request would take effect a second time.
+func TestUnrelatedClusterGetsNoDeliveredRow(t *testing.T) {
+	onDialects(t, func(t *testing.T, dialect Dialect) {
+		s := newSite(t, dialect)
+		s.relay()
+		s.backUp()
+		s.note(1)
+		s.drained()
+		s.must(s.node.Swap(startNode(t, cluster.Config{})).Stop(t.Context()))
+		s.note(2)
+		s.drained()
+		if got := s.noted("a"); !slices.Equal(got, []int{2}) {
+			t.Errorf("the new cluster has %v", got)
+		}
+		s.restore()
+		s.note(3)
+		s.drained()
+		if got := s.noted("a"); !slices.Equal(got, []int{1, 3}) {
+			t.Errorf("the restored cluster has %v", got)
+		}
+	})
+}
+
 // kept returns how many delivered rows the table has.
 func (r rig) kept() (n int) {
 	r.Helper()
@@ -104,16 +128,17 @@ func (r rig) kept() (n int) {
 	return n
 }
 
-// A relay starts after the restore. The two clusters share a group, and the old rows fill more than a page.
+// A relay starts after the restore. Three clusters share a group, and the old rows fill more than a page.
 func TestNewRelayFindsTheRowsOfAnotherCluster(t *testing.T) {
 	onDatabases(t, func(r rig) {
 		ctx := r.Context()
 		id, err := r.c.ClusterID(ctx)
 		r.must(err)
-		for _, group := range []int64{groupOf(id), firstGroup, math.MaxInt16} {
+		lost := clusterid.Restored(id)
+		for _, t := range []taker{{groupOf(id), clusterid.New()}, {groupOf(id), lost}, {firstGroup, lost}, {math.MaxInt16, lost}} {
 			_, err := r.box.exec(ctx, `WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < $1)
 				INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, sent, attempts, refused, reason)
-				SELECT 'r', 1, 'start', 'default', 'a', 'echo', $2, 1, 1, $3, 'lost' FROM n`, changedAtOnce, []byte("x"), group)
+				SELECT 'r', 1, 'start', 'default', 'a', 'echo', $2, 1, 1, $3, $4 FROM n`, changedAtOnce, []byte("x"), t.group, t.cluster)
 			r.must(err)
 		}
 		r.must(errors.Join(r.box.follow(ctx), r.box.forgetKept(ctx)))

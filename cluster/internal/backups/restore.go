@@ -2,14 +2,12 @@ package backups
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -21,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/clusterid"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition"
@@ -49,6 +48,7 @@ type RestoreConfig struct {
 
 // Source is explained at RestoreSource of package cluster.
 type Source struct {
+	Cluster     string
 	FormatLevel int
 	Partitions  []Partition
 	Settings    []byte
@@ -105,15 +105,13 @@ type restore struct {
 
 // plan makes the layout of the new cluster.
 func (r *restore) plan() (err error) {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	r.lineage = uint64(binary.BigEndian.Uint32(id[:])>>12) << 32
+	r.lineage = uint64(rand.Uint32()>>12) << 32
 	var partitions []layout.Partition
 	for _, p := range r.source.Partitions {
 		partitions = append(partitions, layout.Partition{ID: p.ID, Slots: p.Slots})
 	}
 	// The node tells its addresses when it starts.
-	r.layout, err = layout.Restored(hex.EncodeToString(id[:]), layout.Node{Name: peer.NodeID(r.Name)}, r.source.FormatLevel, partitions)
+	r.layout, err = layout.Restored(clusterid.Restored(r.source.Cluster), layout.Node{Name: peer.NodeID(r.Name)}, r.source.FormatLevel, partitions)
 	var tooOld *layout.TooOldError
 	switch {
 	case errors.As(err, &tooOld):

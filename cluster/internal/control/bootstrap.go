@@ -3,8 +3,6 @@ package control
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/clusterid"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -142,9 +141,7 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	if level == 0 {
 		return false, nil // this node has just heard of another one
 	}
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	first := layout.New(hex.EncodeToString(id[:]), nodes, cmp.Or(b.partitions, DefaultPartitions(len(nodes))))
+	first := layout.New(clusterid.New(), nodes, cmp.Or(b.partitions, DefaultPartitions(len(nodes))))
 	first.FormatLevel = level
 	first.Secret = first.WithSecret().Secret
 	first = withZones(first, b.members)
