@@ -39,6 +39,8 @@ type Client struct {
 	badHub error
 	// decrypts is the codec of [Client.Decrypted]; nil: payloads pass as they are.
 	decrypts *envelope.Codec
+	// untyped is set by [Client.Decrypted], also without keys.
+	untyped bool
 	// borrowed says that the connections belong to a node or worker; see [From].
 	borrowed bool
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -16,9 +17,11 @@ import (
 
 // Decrypted returns a client for tools that show and make payloads without knowing their types. If the codec is
 // from package encryption, it decrypts all payloads and failures that it returns, and encrypts all that it is
-// given, also reprise.Raw. What it cannot decrypt stays as it is. Both clients share their connections.
+// given, also reprise.Raw. What it cannot decrypt stays as it is. Without keys, a task hub that encrypts refuses even
+// its raw values. Both clients share their connections.
 func (c *Client) Decrypted() *Client {
 	other := *c
+	other.untyped = true
 	other.decrypts, _ = c.config.codec.(*envelope.Codec)
 	return &other
 }
@@ -82,6 +85,9 @@ func (c conversion) apply(m protoreflect.Message) {
 		proto.Reset(details)
 		proto.Merge(details, converted)
 		return
+	}
+	if item, ok := m.Interface().(*reprisev1.FailedSignal); ok { // or its input would seem to be cut
+		defer func(stored int) { item.InputBytes += int64(len(item.Input) - stored) }(len(item.Input))
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

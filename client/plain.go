@@ -19,8 +19,8 @@ func noteRaw[T any](ctx context.Context) context.Context {
 }
 
 // plainOnPurpose reports whether a payload of a call that is not encrypted is no mistake. With keys, the caller has
-// chosen that: its value is raw, or its keys only decrypt so far.
+// chosen that: its value is raw, or its keys only decrypt so far. A tool sends raw values only because it knows no types.
 func (c *Client) plainOnPurpose(ctx context.Context) bool {
 	keys, _ := envelope.Split(c.config.codec)
-	return keys != nil || ctx.Value(rawKey{}) != nil
+	return keys != nil || !c.untyped && ctx.Value(rawKey{}) != nil
 }

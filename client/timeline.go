@@ -23,7 +23,27 @@ func (c *Client) TimelineOf(ctx context.Context, id history.InstanceID, executio
 	what := c.reads(id, "timeline", "read timeline of %q", id)
 	req := &reprisev1.GetTimelineRequest{InstanceId: string(id), From: int64(q.From), To: int64(q.To), ExecutionId: string(execution)}
 	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetTimeline, req)
-	return wire.Timeline(m), err
+	t := wire.Timeline(m)
+	for i := range t.Rows {
+		showLastError(&t.Rows[i])
+	}
+	return t, err
+}
+
+// showLastError gives the newest attempt with an encrypted error its text, if the client could decrypt that. The cluster
+// sends this error in the place of a panic, because it cannot shorten it.
+func showLastError(r *timeline.Row) {
+	f := r.Panic
+	if f == nil || f.Type == history.FailurePanic {
+		return
+	}
+	r.Panic = nil
+	for i, s := range slices.Backward(r.Segments) {
+		if note, ok := strings.CutPrefix(s.Error, history.EncryptedText); ok {
+			r.Segments[i].Error = f.Text() + note
+			return
+		}
+	}
 }
 
 // HistoryLines returns a page of the current execution's history, as lines for people. The cluster does the

@@ -74,7 +74,7 @@ type Activity struct {
 	// limit applies.
 	Canceled     bool
 	CancelReason string
-	// Panic is the newest one among the attempts, in short form.
+	// Panic is the newest panic or encrypted error among the attempts, in short form.
 	Panic *history.Failure
 	// Failures counts the failed attempts that have not asked for a wait.
 	Failures int

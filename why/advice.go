@@ -83,6 +83,10 @@ func (a advisor) on(c history.Cause) []Advice {
 		}
 		return []Advice{{Text: "Wait: it continues by itself at " + moment(c.Until)}}
 	case history.WaitsForActivity:
+		if c.LastFailure == history.EncryptedText || strings.HasSuffix(c.LastFailure, ": "+history.EncryptedText) {
+			read := Advice{"To read the error, you need the key", a.command("timeline", []string{string(a.id)}, "--payload-key", "FILE")}
+			return append(a.onActivity(c), read)
+		}
 		return a.onActivity(c)
 	case history.WaitsForQueue:
 		return a.onPlace(c)

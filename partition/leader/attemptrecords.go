@@ -36,7 +36,7 @@ func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []histor
 // noteFailed adds the present attempt to the row in memory. The caller writes the row.
 func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time) {
 	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: attemptError(f), Retry: history.StoredTime(retry)})
-	if f.Type == history.FailurePanic {
+	if f.Type == history.FailurePanic || f.Message == history.EncryptedText { // nothing else has the text of such an error
 		a.row.Panic = shortPanic(f)
 	}
 }
