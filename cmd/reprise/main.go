@@ -95,6 +95,9 @@ func unreachableHint(err error) string {
 	if errors.Is(err, client.ErrIssuerDown) {
 		return `The node runs, but cannot reach the provider that has signed your token. Try again later, or use a static token or a certificate.`
 	}
+	if strings.Contains(err.Error(), "does not belong to a cluster yet") {
+		return `The node runs, and its log says what it waits for. If its volume is not mounted, mount it. If there has never been a cluster, run "reprise cluster create".`
+	}
 	if strings.Contains(err.Error(), cluster.ErrUnavailable.Error()) {
 		return `The node runs. "reprise cluster" shows which nodes or leaders it misses.`
 	}

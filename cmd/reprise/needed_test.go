@@ -19,6 +19,10 @@ func TestHintDoesNotDoubtANodeThatHasAnswered(t *testing.T) {
 	if got := unreachableHint(answered); !strings.Contains(got, `"reprise cluster"`) {
 		t.Errorf("after an answer: %q", got)
 	}
+	alone := fmt.Errorf("%w: %v: node does not belong to a cluster yet", client.ErrUnavailable, cluster.ErrUnavailable)
+	if got := unreachableHint(alone); !strings.Contains(got, `"reprise cluster create"`) {
+		t.Errorf("without a cluster: %q", got)
+	}
 	if got := unreachableHint(client.ErrUnavailable); !strings.Contains(got, "Is a node running") {
 		t.Errorf("without an answer: %q", got)
 	}

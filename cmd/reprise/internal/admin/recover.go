@@ -72,7 +72,7 @@ has reported that its stores do not open: that node may hold newer work.
      are only damaged, move them to where no node starts with them, and keep them.
   5. Start the remaining nodes. Then start the lost nodes with empty data directories,
      under their old names, with --join and without --bootstrap-expect. They get new
-     replicas. Without --join, an empty node would create a cluster of its own.
+     replicas. Without Join, an empty embedded node would create a cluster of its own.
 
 docs/operate/recovery.md explains the details.`,
 		Args: cobra.NoArgs,
@@ -398,6 +398,6 @@ DONE. Now
   2. start %[1]s;
   3. start %[2]s with empty data directories, under their old names, with --join and
      without --bootstrap-expect; "reprise cluster" shows how they get new replicas.
-     Without --join, an empty node would create a cluster of its own.
+     Without Join, an empty embedded node would create a cluster of its own.
 `, kept, gone)
 }

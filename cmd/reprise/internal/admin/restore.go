@@ -35,7 +35,7 @@ no other has run from this backup, add --still-frozen. The new cluster then repe
 
 With --partitions, the new cluster gets more or fewer partitions than the backup has.
 The data directory then needs room for a temporary second copy of the state.`,
-		Example: `  reprise restore --from /backups/orders --name n1 --data-dir /var/lib/reprise
+		Example: `  reprise restore --from /backups/orders --identity backup.key --name n1 --data-dir /var/lib/reprise
   reprise restore --from /backups/orders --name n1 --data-dir /var/lib/reprise --partitions 24`,
 		Args: cobra.NoArgs,
 	}
