@@ -82,7 +82,7 @@ func main() {
 	}
 	defer c.Close()
 
-	mux := http.NewServeMux() // not the default one: libraries add debug pages to that
+	mux := http.NewServeMux()
 	mux.HandleFunc("POST /orders/{id}", func(w http.ResponseWriter, r *http.Request) {
 		var order Order
 		if err := json.NewDecoder(r.Body).Decode(&order); err != nil {

@@ -111,7 +111,7 @@ func killServerAndWorkers(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	second := start(t, dir, "workers", "-cluster", api, "-web", web)
-	if got := order(t, web, "o2", `{}`); !strings.HasPrefix(got, "420000 cents for a piano") {
+	if got := order(t, web, "o2", `{"Item":"piano","Cents":420000}`); !strings.HasPrefix(got, "420000 cents for a piano") {
 		t.Error(got)
 	}
 	if err := second.Process.Signal(syscall.SIGTERM); err != nil {
