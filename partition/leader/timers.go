@@ -225,9 +225,13 @@ func (ts *timers) fill(r partition.Reader, id uint32) error {
 	return nil
 }
 
-// pop removes the timer that is due first.
+// pop removes the timer that is due first. A canceled timer stays in the heap, and a later one may get its key. Their
+// one row must fire once.
 func (ts *timers) pop() loadedTimer {
 	next := heap.Pop(&ts.heap).(loadedTimer)
+	for len(ts.heap) > 0 && ts.heap[0].key == next.key {
+		heap.Pop(&ts.heap)
+	}
 	ts.lastFired = max(ts.lastFired, next.key)
 	return next
 }
