@@ -18,10 +18,12 @@ import (
 
 // gaps are what the walk through a tree has noticed. It is safe for concurrent use.
 type gaps struct {
-	mu      sync.Mutex
-	found   bool
-	created history.Period       // in which the tree has grown
-	gone    []history.InstanceID // children that a history names
+	mu    sync.Mutex
+	found bool
+	// rootGone is set if the ID of the root has no run. Then the tree may have grown at any time.
+	rootGone bool
+	created  history.Period       // in which the tree has grown
+	gone     []history.InstanceID // children that a history names
 }
 
 // note is called with the status of each run in the tree. It is zero if the run is gone.
@@ -36,6 +38,8 @@ func (g *gaps) note(of leader.PurgeRequest, in leader.Instance) {
 		}
 		g.created.From = g.created.From.Add(-purgeClockLag)
 	case of.Parent == "":
+		g.rootGone = of.Run == ""
+		g.found = g.rootGone
 	case in.Ref.ID == "":
 		g.found, g.gone = true, append(g.gone, of.Instance.ID)
 	case !of.IsChild(in.Parent):

@@ -27,7 +27,11 @@ func (ts *Trees) Purge(ctx context.Context, req leader.PurgeRequest, children bo
 	}
 	finder := childFinder{trees: ts}
 	t := treePurge{children: finder.purgesOfChildren, orphans: finder.orphans, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
-	return t.run(ctx, req)
+	purged, err := t.run(ctx, req)
+	if finder.gaps.rootGone && purged > 0 && errors.Is(err, leader.ErrNotFound) { // only its descendants were left
+		err = nil
+	}
+	return purged, err
 }
 
 // treePurge purges an instance with those below it. However deep and wide the tree is, it has few
