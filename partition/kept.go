@@ -217,7 +217,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	returned := fx.Returned
 	fx.Returned = nil
 	if r.Status == history.Completed {
-		return forgetKept(s, a, r)
+		return forgetAllButUntaken(s, a, r)
 	}
 	copied := int64(0)
 	for _, m := range slices.Concat(t.Waiting, returned) {
@@ -266,4 +266,22 @@ func forgetKept(s Store, a Address, r *Record) error {
 	r.Kept = 0
 	from, progress := rows.Key(a, TableKept, 0), rows.Key(a, TableProgress, 0)
 	return errors.Join(rows.DeleteAll(s, from, rows.PrefixEnd(from)), rows.DeleteAll(s, progress, rows.PrefixEnd(progress)))
+}
+
+// forgetAllButUntaken is [forgetKept] for a run that completes. The row of [keepUntaken] stays, because people need it.
+func forgetAllButUntaken(s Store, a Address, r *Record) error {
+	if r.Kept == 0 {
+		return nil
+	}
+	there, err := s.Get(rows.PieceKey(untakenKey(a), 0))
+	if err != nil {
+		return err
+	}
+	if there == nil {
+		return forgetKept(s, a, r)
+	}
+	r.Kept = 1
+	all, untaken, progress := rows.Key(a, TableKept, 0), rows.KeptPrefix(a, untakenGroup), rows.Key(a, TableProgress, 0)
+	return errors.Join(rows.DeleteAll(s, all, untaken), rows.DeleteAll(s, rows.PrefixEnd(untaken), rows.PrefixEnd(all)),
+		rows.DeleteAll(s, progress, rows.PrefixEnd(progress)))
 }

@@ -28,7 +28,7 @@ func EventSum(secret history.Secret, a Address, run history.ExecutionID, name st
 // result of [ReadUnread]. The rows of the old run must still exist.
 func (r *Record) InheritUndelivered(s Reader, secret history.Secret, a Address, old *Record, unread []history.Unhandled) error {
 	sums := slices.Clone(old.unreadSums)
-	for _, u := range unread {
+	for _, u := range unread[:min(len(unread), history.MaxUntaken)] {
 		if u.Failure.Type == history.FailureEnded && !u.InputIsCut() { // code would skip a skipped one again
 			sums = append(sums, EventSum(secret, a, old.StartedAs(), u.Operation, u.Input)...)
 		}

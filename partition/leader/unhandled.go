@@ -117,9 +117,9 @@ func (p *unhandledPage) readUnread(s partition.Reader) error {
 		if p.isFull() {
 			return false, nil
 		}
-		all, err := partition.ReadUnread(s, a, rec)
+		all, err := partition.ReadUnread(s, a, rec, history.MaxPayloadBytes)
 		for _, u := range all {
-			if p.bytes+len(u.Input) > maxPageBytes+history.MaxPayloadBytes { // the history has it
+			if p.bytes+len(u.Input) > maxPageBytes+history.MaxPayloadBytes {
 				u.Input = nil
 			}
 			p.add(u)
@@ -155,13 +155,16 @@ func (is *instances) keepUnread(in *loadedInstance) error {
 	return partition.KeepUnread(&is.state, in.addr, in.record)
 }
 
+// movedUnreadBytes is how much data a replacement moves besides that of the listed events. It must fit into one entry.
+const movedUnreadBytes = 8 << 20
+
 // inherit is called before the rows of a replaced run are deleted. Its unread events become dropped events of the ID.
 func (is *instances) inherit(in *loadedInstance) error {
 	if !is.keepsUnhandled() {
 		return nil
 	}
 	in.record.InheritDescendants(in.replaced)
-	unread, err := partition.ReadUnread(&is.state, in.addr, in.replaced)
+	unread, err := partition.ReadUnread(&is.state, in.addr, in.replaced, movedUnreadBytes)
 	if secret := is.cfg.secret(); err == nil && len(secret) > 0 {
 		err = in.record.InheritUndelivered(&is.state, secret, in.addr, in.replaced, unread)
 	}

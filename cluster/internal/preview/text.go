@@ -198,7 +198,7 @@ func Restart(in leader.Instance, f RestartFacts) history.Preview {
 	}
 	if !f.NewID {
 		s.count(history.CountUntakenEvents(in.Untaken), "1 event that its code has not taken becomes a dropped event. No run gets it.",
-			"%d events that its code has not taken become dropped events; the oldest 20 keep their data. No run gets them.")
+			"%d events that its code has not taken become dropped events; of very many, some are only counted. No run gets them.")
 		s.add("Send the events and updates that it needs again. They may have their old message IDs.")
 	}
 	s.ifChild(in, "Its parent %q does not get the new result.")
