@@ -25,7 +25,7 @@ const (
 	countsAsBegun   limit = "If a host is lost, or the turn of a local activity is given up, an attempt that may have begun counts as one that may have acted."
 	operatorKeeps   limit = "relies on no step that a saga has undone, unless the operator chooses that"
 	operatorRepeat  limit = "A restart, a fork, and a rewind that allows repeats can repeat effects."
-	staysUntaken    limit = "An event that the code has not taken stays in the status"
+	staysUntaken    limit = "An event that the code has not taken stays until somebody dismisses it"
 	queryFails      limit = "A query fails while its code or its codec is unavailable."
 	permitsNotCalls limit = "Calls can arrive closer together than their permits were granted."
 	onlyInWaits     limit = "Code sees a cancellation only where it waits, and a local activity is no wait."
