@@ -37,6 +37,7 @@ type Dispatcher struct {
 	starved      bool                 // a leader was told that there is no room
 	audits       map[peer.NodeID]bool // audits that run; true: another one must follow
 	searches     searches
+	once         onceWindows
 	losses       nodeLosses
 }
 
@@ -73,7 +74,7 @@ func newDispatcher(cfg Config) *Dispatcher {
 	d := &Dispatcher{
 		cfg: cfg, durations: make(durations), processors: runtime.GOMAXPROCS(0), losses: nodeLosses{own: time.Now()},
 		targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
-		searches: searches{all: make(map[leader.AttemptID]*search), wake: make(chan struct{}, 1)},
+		searches: searches{all: make(map[leader.AttemptID]*search), wake: make(chan struct{}, 1)}, once: make(onceWindows),
 	}
 	d.inGo.Store(&goIndex{})
 	return d
@@ -123,7 +124,7 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		return true, false
 	}
 	a.taken = true
-	wasLimited := len(t.limited) > 0 || len(t.holds)+len(t.goHolds) > 0 || t.full
+	wasLimited := len(t.limited) > 0 || len(t.holds)+len(t.goHolds) > 0 || t.full || len(d.once) > 0
 	d.mu.Unlock()
 	if v := d.runner.take(d.cfg.Self, []leader.ActivityTask{task})[0]; v != verdictTaken {
 		c := d.runner.explain(v, &task)
@@ -131,6 +132,7 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		d.drop(task.Attempt)
 		t.refused(v, task, a)
 		t.crowded(c, a)
+		d.once.answered(&task, v)
 		d.starved = true
 		d.mu.Unlock()
 		return false, v == verdictLimited || v == verdictHubFull || v == verdictNoWorker || v == verdictNoSlot || v == verdictNoMemory
@@ -138,7 +140,11 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 	if wasLimited {
 		d.mu.Lock()
 		t.took(task)
+		moreRoom := d.once.answered(&task, verdictTaken) && d.starved
 		d.mu.Unlock()
+		if moreRoom {
+			d.tellRoom()
+		}
 	}
 	return true, false
 }

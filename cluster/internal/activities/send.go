@@ -141,8 +141,10 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	for activity, n := range answer.Overdue {
 		t.overdue[activity] = n
 	}
+	moreOnce := false
 	for i, task := range tasks {
 		d.countSending(t, &task, -1)
+		moreOnce = d.once.answered(&task, answer.Verdicts[i]) || moreOnce
 		if answer.Verdicts[i] == verdictTaken {
 			t.took(task)
 		}
@@ -173,7 +175,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	}
 	moreMemory := d.sendingBytes < sending
 	moreOffers := t.offers.answered(tasks, answer.Verdicts, time.Now())
-	moreRoom := d.starved && (moreMemory || moreOffers || t.others < others)
+	moreRoom := d.starved && (moreMemory || moreOffers || moreOnce || t.others < others)
 	d.mu.Unlock()
 	for _, stop := range unwanted {
 		d.stop(t.name, stop)

@@ -249,6 +249,7 @@ func (d *Dispatcher) Nudge() {
 	d.processors = processors
 	tell := d.starved
 	d.starved = false
+	d.once.forgetOld(time.Now())
 	for _, t := range d.targets {
 		t.probe = t.probe || tell
 		t.forgetOldHolds(time.Now())
@@ -303,6 +304,10 @@ func (d *Dispatcher) HasRoom(work history.Work, options *history.TaskOptions, at
 	m := d.demandOf(slots.User{Hub: work.Hub, Activity: work.Name}, options)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if !d.once.admits(m.User, options, attempts) {
+		d.starved = true
+		return false
+	}
 	room, now := 0, time.Now()
 	inGo := m.group != nil || d.boundInGo(&m)
 	for _, t := range d.targets {

@@ -38,6 +38,26 @@ func TestWaitingStepsOutliveTheNodeOfTheirWorker(t *testing.T) {
 	}
 }
 
+// A leader does not know what other leaders run on a worker, so it tries again and again. If it dies then, only the
+// step that it was trying has an unknown outcome.
+func TestWaitingStepsOutliveTheirLeader(t *testing.T) {
+	claimBubble(t, func(t *testing.T, c *burstCluster) {
+		c.join("w1", "c", 32)
+		running := c.send("b", burst{Activity: "heeds", Count: 28, Takes: time.Minute})
+		c.untilRunning(28) // an eighth is for other activities
+		waiting := c.send("a", burst{Activity: "heeds", Count: 30, Once: true})
+		pass(3 * time.Second)
+		c.network.Isolate([]peer.NodeID{"a"}, []peer.NodeID{"c"}) // so the next try gets no answer
+		pass(2 * time.Second)
+		c.crash("a")
+		c.network.Heal()
+		c.start("a", 3)
+		if got := c.outcomes(running, waiting); got["w1"] < 28+29 {
+			t.Errorf("the outcomes are %v", got)
+		}
+	})
+}
+
 // aloneBubble runs a test with one node that leaves the activities of "bursts" to workers.
 func aloneBubble(t *testing.T, f func(*testing.T, *burstCluster)) {
 	bubble(t, func(t *testing.T, w *testCluster) {
