@@ -43,7 +43,10 @@ func WithInterceptor(all ...Interceptor) Option {
 }
 
 // do makes a call, through the interceptors.
-func (c *Client) do(ctx context.Context, what call, try attempt) error {
+func (c *Client) do(ctx context.Context, what call, try attempt) (err error) {
+	if what.message {
+		defer func() { c.uncountIf(isUndelivered(err)) }()
+	}
 	if len(c.config.around) == 0 {
 		return c.repeat(ctx, what, try)
 	}

@@ -31,7 +31,7 @@ var ErrReplyGone = errors.New("the reply is gone")
 // forms. Other calls that change an instance fail with [ErrInvalid]. Both clients share their connections.
 func (c *Client) WithMessageID(id string) *Client {
 	other := *c
-	other.messageID = &id
+	other.messageID, other.config.uncount = &id, nil
 	return &other
 }
 

@@ -31,6 +31,7 @@ type config struct {
 	around    []Interceptor // outermost first
 
 	activity context.Context // of [From]; nil: none
+	uncount  func()          // gives back the message ID of [Client.identified]; nil: it has none
 
 	patienceSet  bool           // by the caller
 	overloadWait *time.Duration // nil: the default

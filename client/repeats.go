@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
@@ -23,8 +24,9 @@ type datum struct {
 	value   any
 }
 
-// steadyJSON returns JSON that is the same for equal values, or false if there is none. method says how it was made; it is
-// empty if the payload itself is such JSON, and has a secret if the codec has keys.
+// steadyJSON returns JSON that is the same for equal values. method says how it was made; it is empty if the payload itself
+// is such JSON, and has a secret if the codec has keys. If there is no such JSON, it returns false, and the bytes of the
+// payload unless they are known to change.
 func (c *Client) steadyJSON(d datum) (text, method []byte, ok bool) {
 	keys, codec := envelope.Split(c.config.codec)
 	if text = d.payload; keys != nil {
@@ -38,7 +40,10 @@ func (c *Client) steadyJSON(d datum) (text, method []byte, ok bool) {
 	if codec == reprise.JSON && (again == nil || bytes.Equal(again, text)) {
 		return text, method, true
 	}
-	if again == nil || !bytes.Equal(again, marshal(d.value)) { // a field may encrypt itself
+	if again == nil {
+		return text, method, false
+	}
+	if !bytes.Equal(again, marshal(d.value)) { // a field may encrypt itself
 		return nil, nil, false
 	}
 	if codec == reprise.JSON {
@@ -76,7 +81,7 @@ func (c *Client) activityOf(ctx context.Context) context.Context {
 
 // identified returns the client with which to send a message. In an activity, that has a message ID which each attempt
 // derives again: from the activity's key, the receiver, the name, the steady form of the data, and how many equal messages
-// the attempt has sent before. Data without such a form is left out, so the order alone tells those messages apart.
+// the attempt has sent before. If each encoding changes the data, the order alone tells the messages apart.
 //
 // An attempt that continues from saved progress skips messages, so it counts from its latest progress.
 func (c *Client) identified(ctx context.Context, kind history.Kind, to history.InstanceID, name string, d datum) *Client {
@@ -88,11 +93,8 @@ func (c *Client) identified(ctx context.Context, kind history.Kind, to history.I
 	if key == "" {
 		return c
 	}
-	var form []byte
-	text, method, ok := c.steadyJSON(d)
-	if ok {
-		form, _ = steady.JSON(text, c.config.now())
-	}
+	text, method, _ := c.steadyJSON(d)
+	form := steady.Text(text, c.config.now())
 	progress := history.Payload(attemptmarks.Position(activity))
 	if keys, _ := envelope.Split(c.config.codec); keys != nil {
 		progress = keys.OpenIfPossible(progress)
@@ -102,6 +104,24 @@ func (c *Client) identified(ctx context.Context, kind history.Kind, to history.I
 		hash.Write(binary.AppendUvarint(nil, uint64(len(part))))
 		hash.Write(part)
 	}
-	hash.Write(binary.AppendUvarint(nil, attemptmarks.Count(activity, [16]byte(hash.Sum(nil)))))
-	return c.WithMessageID(history.ActivityMessage + hex.EncodeToString(hash.Sum(nil)[:16]))
+	digest := [16]byte(hash.Sum(nil))
+	count := attemptmarks.Count(activity, digest)
+	hash.Write(binary.AppendUvarint(nil, count))
+	c = c.WithMessageID(history.ActivityMessage + hex.EncodeToString(hash.Sum(nil)[:16]))
+	c.config.uncount = func() { attemptmarks.Uncount(activity, digest, count) }
+	return c
+}
+
+// uncountIf lets the next equal message of an activity have this one's ID, if this one has had no effect. Otherwise an
+// attempt that succeeds with fewer tries than the one before would use an ID that is still free.
+func (c *Client) uncountIf(noEffect bool) {
+	if noEffect && c.config.uncount != nil {
+		c.config.uncount()
+	}
+}
+
+// isUndelivered reports whether a message was refused for a reason that may pass.
+func isUndelivered(err error) bool {
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrFull) || errors.Is(err, ErrOverloaded) ||
+		errors.Is(err, ErrLimited) || errors.Is(err, ErrNoSpace)
 }

@@ -121,10 +121,10 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	return s, nil
 }
 
-// identify makes the start of an activity take effect once. One that is to try a failed run again must not get that
-// run's answer, and cannot repeat one that has completed.
+// identify makes the start of an activity take effect once. One with a chosen ID that replaces a failed run, but no
+// completed one, does that already. It gets no message ID, because a leader of release 0.6 would never try it again.
 func (s *starting) identify(ctx context.Context) {
-	if !slices.Contains(s.replaced, history.Failed) || slices.Contains(s.replaced, history.Completed) {
+	if s.randomID || !slices.Contains(s.replaced, history.Failed) || slices.Contains(s.replaced, history.Completed) {
 		s.messageID = s.identifyAs(ctx, history.KindExecutionStarted, s.name, datum{s.input, s.value})
 	}
 }

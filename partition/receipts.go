@@ -46,9 +46,14 @@ func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
 	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), c.W.Bytes())
 }
 
+// DeleteReceipts deletes the receipts of a request in the days from since to until.
+func DeleteReceipts(s Store, a Address, request string, since, until time.Time) {
+	deleteReceipts(s, a, &history.UpdateRequested{Request: request, Sent: since}, until)
+}
+
 // RenewReceipt gives a receipt, which is in one of the days from since to until, the time of a later copy of its request.
 func RenewReceipt(s Store, a Address, request string, r Receipt, sent, now, since, until time.Time) {
-	deleteReceipts(s, a, &history.UpdateRequested{Request: request, Sent: since}, until)
+	DeleteReceipts(s, a, request, since, until)
 	r.Sent = sent
 	SetReceipt(s, a, request, now, r)
 }

@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -43,6 +45,13 @@ func bindSender(r *reprise.Registry, send func(ctx context.Context, c *client.Cl
 	})
 	reprise.Bind(r, sender, func(o *reprise.Orchestration, _ int) (string, error) { return step.Call(o, 0) })
 	return sender
+}
+
+func errOfFirstAttempt(attempt int) error {
+	if attempt == 1 {
+		return errOnceMore
+	}
+	return nil
 }
 
 func wantCoinJarBalance(t *testing.T, c *client.Client, want int) {
@@ -136,6 +145,15 @@ func TestMessagesOfAnActivityAreNotLost(t *testing.T) {
 			}
 			return "", nil
 		}},
+		"it calls until it succeeds": {balance: 30, send: func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			for {
+				if _, err := client.CallEntity(ctx, c, coinJarOfAnn, coinJarTake, 20); err == nil {
+					break
+				}
+				time.Sleep(time.Minute) // simulated; the money arrives
+			}
+			return "", errOfFirstAttempt(attempt)
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
@@ -203,4 +221,96 @@ func TestActivityRepeatsARefusedUpdate(t *testing.T) {
 			t.Errorf("the second attempt has got %q, %v", got, err)
 		}
 	})
+}
+
+// bindListener returns an orchestrator whose output is the data of the events "row" that have come within an hour.
+func bindListener(r *reprise.Registry) reprise.Orchestrator[int, string] {
+	listener, row := reprise.NewOrchestrator[int, string]("listener"), reprise.NewEvent[reprise.Raw]("row")
+	reprise.Bind(r, listener, func(o *reprise.Orchestration, _ int) (string, error) {
+		var all []string
+		for {
+			data, err := reprise.WithTimeout(o, time.Hour, row.Receive(o))
+			if err != nil {
+				return strings.Join(all, " "), nil
+			}
+			all = append(all, string(data))
+		}
+	})
+	return listener
+}
+
+func TestActivityTellsItsMessagesApartByTheirBytes(t *testing.T) {
+	underEachCodec(t, func(t *testing.T, codec reprise.Codec) {
+		r := reprise.NewRegistry(reprise.WithCodec(codec))
+		listener := bindListener(r)
+		sender := bindSender(r, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			for _, name := range [][]string{{"ann"}, {"bob", "ann"}}[attempt-1] {
+				if err := client.Raise(ctx, c, "listener", reprise.NewEvent[reprise.Raw]("row"), reprise.Raw(name)); err != nil {
+					return "", err
+				}
+			}
+			return "", errOfFirstAttempt(attempt)
+		}, reprise.Retry(2, time.Minute))
+		ctx, c := t.Context(), reprisetest.Start(t, r).Client()
+		h, err := client.Run(ctx, c, listener, 0, client.WithID("listener"))
+		wantKinds(t, err, nil)
+		_, err = client.Execute(ctx, c, sender, 0)
+		wantKinds(t, err, nil)
+		if got, err := h.Result(ctx); got != "ann bob" || err != nil {
+			t.Errorf("the events were %q, %v", got, err)
+		}
+	})
+}
+
+func TestRefusedMessageOfAnActivityDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		listener := bindListener(r)
+		sender := bindSender(r, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+			for errors.Is(c.RaiseEvent(ctx, "listener", "row", []byte("1")), client.ErrNotFound) {
+				if _, err := client.Run(ctx, c, listener, 0, client.WithID("listener")); err != nil {
+					return "", err
+				}
+			}
+			return "", errOfFirstAttempt(attempt)
+		}, reprise.Retry(2, time.Minute))
+		ctx, c := t.Context(), reprisetest.Start(t, r).Client()
+		_, err := client.Execute(ctx, c, sender, 0)
+		wantKinds(t, err, nil)
+		if got, err := client.Attach(c, listener, "listener").Result(ctx); got != "1" || err != nil {
+			t.Errorf("the events were %q, %v", got, err)
+		}
+	})
+}
+
+// The first run fails. The second attempt replaces it, and the third one must not repeat what has completed.
+func TestActivityReplacesItsFailedRun(t *testing.T) {
+	for name, opts := range map[string][]client.StartOption{
+		"any that has ended": {client.WithID("export"), client.ReplaceExisting(history.Completed, history.Failed)},
+		"without an ID":      {client.ReplaceExisting(history.Failed)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, runs := reprise.NewRegistry(), 0
+				export, write := reprise.NewOrchestrator[int, int]("export"), reprise.NewActivity[int, int]("export.write")
+				reprise.Bind(r, export, func(o *reprise.Orchestration, _ int) (int, error) { return write.Call(o, 0) })
+				reprise.Bind(r, write, func(context.Context, int) (int, error) {
+					if runs++; runs == 1 {
+						return 0, reprise.NonRetryable(errBounced)
+					}
+					return runs, nil
+				})
+				sender := bindSender(r, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+					run, err := client.Execute(ctx, c, export, 0, opts...)
+					if attempt < 3 {
+						return "", errOnceMore
+					}
+					return fmt.Sprint(run, err), nil
+				}, reprise.Retry(3, time.Minute))
+				if got, err := client.Execute(t.Context(), reprisetest.Start(t, r).Client(), sender, 0); got != "2 <nil>" || err != nil {
+					t.Errorf("the last attempt has got %q, %v", got, err)
+				}
+			})
+		})
+	}
 }

@@ -1,10 +1,15 @@
 package attemptmarks
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // counts says what an attempt has sent, and where it is.
 type counts struct {
 	of map[[16]byte]uint32
+	// unused has the numbers that were given back.
+	unused map[[16]byte][]uint64
 	// others counts what has found no room in of.
 	others uint64
 	// progress is the newest one. resumes is set once the function has asked for that of earlier attempts.
@@ -24,10 +29,16 @@ func with(ctx context.Context, fn func(*counts)) {
 	}
 }
 
-// Count returns a number that the attempt has not got for this digest before: how often it has asked for it. Beyond
-// maxCounted digests, new ones share a count.
+// Count returns the lowest number that the attempt does not have for this digest. Beyond maxCounted digests, new ones
+// share a count.
 func Count(ctx context.Context, digest [16]byte) (n uint64) {
 	with(ctx, func(c *counts) {
+		if unused := c.unused[digest]; len(unused) > 0 {
+			if n, c.unused[digest] = unused[0], unused[1:]; len(unused) == 1 {
+				delete(c.unused, digest)
+			}
+			return
+		}
 		before, known := c.of[digest]
 		if !known && len(c.of) >= maxCounted {
 			c.others++
@@ -40,6 +51,20 @@ func Count(ctx context.Context, digest [16]byte) (n uint64) {
 		n, c.of[digest] = uint64(before), before+1
 	})
 	return n
+}
+
+// Uncount gives back a number of [Count].
+func Uncount(ctx context.Context, digest [16]byte, n uint64) {
+	with(ctx, func(c *counts) {
+		at, found := slices.BinarySearch(c.unused[digest], n)
+		if _, known := c.of[digest]; !known || found {
+			return
+		}
+		if c.unused == nil {
+			c.unused = make(map[[16]byte][]uint64)
+		}
+		c.unused[digest] = slices.Insert(c.unused[digest], at, n)
+	})
 }
 
 // NoteProgress notes the progress of a heartbeat. Nil keeps the one before.

@@ -37,6 +37,14 @@ func JSON(text []byte, now time.Time) (form []byte, ok bool) {
 	return appendValue(nil, value, now), true
 }
 
+// Text returns the steady form of any payload.
+func Text(text []byte, now time.Time) []byte {
+	if form, ok := JSON(text, now); ok {
+		return form
+	}
+	return withoutTimes(text, now)
+}
+
 // DigestOf returns the digest of an input that may be plain JSON.
 func DigestOf(input history.Payload, now time.Time) history.InputDigest {
 	if form, ok := JSON(input, now); ok {

@@ -48,6 +48,10 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	if receipt != nil && (update == nil && q.identity.Direct || sent.After(receipt.Sent)) && partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, since, until) {
 		receipt = nil
 	}
+	if receipt != nil && q.retriesRun(in.record, receipt) {
+		partition.DeleteReceipts(&l.state, in.addr, q.identity.ID, since, until)
+		receipt = nil
+	}
 	switch {
 	case err != nil:
 		return false, err
@@ -79,6 +83,13 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		return false, nil
 	}
 	return true, nil
+}
+
+// retriesRun reports whether a later start with a message ID is to replace the run of its receipt, which has not completed.
+func (q *request) retriesRun(r *partition.Record, receipt *partition.Receipt) bool {
+	start, ok := q.command.(*StartRequest)
+	return ok && partition.IsMessageRequest(q.identity.ID) && q.identity.Sent.After(receipt.Sent) && receipt.Code == codeOK &&
+		r != nil && r.StartedAs() == receipt.Execution && r.Status.Ended() && r.Status != history.Completed && start.Reuse[r.Status] == Replace
 }
 
 // tiedToEndedRun returns the receipt of an unhandled update that cannot be tried again. One that has had an effect,
