@@ -102,8 +102,10 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		if err := settings.Check(); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}
-		if settings.AcceptPlain && n.layouts.FormatLevel() < acceptPlainLevel {
-			return fmt.Errorf("%w before a task hub has the setting accept-plain; until then, each accepts plain payloads", ErrNeedsUpgrade)
+		if settings.AcceptPlain {
+			if err := n.checkAllKeepAcceptPlain(ctx); err != nil {
+				return err
+			}
 		}
 		if err := n.checkArchive(settings.Archive); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/encryption"
@@ -113,6 +114,41 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 	}
 	if err := errors.Join(errOf(client.Run(ctx, keyless, greet, "a")), webhook("/orchestrators/greet", `"a"`)); err != nil {
 		t.Errorf("after the operator has accepted them: %v", err)
+	}
+}
+
+// The level rises by itself, and no webhook may be refused until somebody notices.
+func TestPlainPayloadsCanBeAcceptedBeforeTheLevelRises(t *testing.T) {
+	config, ctx := consoleConfig(t), t.Context()
+	config.UpgradeAfter = -1
+	start := func(level int) *embedded.Node {
+		config.FormatLevel = level
+		node, err := embedded.Start(ctx, config, greeter(reprise.WithCodec(codecOf(t, "encrypt "+envelope.NewKey()))))
+		if err == nil {
+			err = node.Ready(ctx)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return node
+	}
+	accept := func(node *embedded.Node) error {
+		return node.SetTaskHub(ctx, history.DefaultTaskHub, &history.HubSettings{AcceptPlain: true}, history.HubAcceptPlain)
+	}
+	old := start(7)
+	if err := errors.Join(accept(old), old.Stop(ctx)); !errors.Is(err, cluster.ErrNeedsUpgrade) {
+		t.Errorf("with a node that would forget the setting: %v", err)
+	}
+	node := start(8)
+	defer node.Stop(ctx)
+	if d, err := node.Describe(ctx); err != nil || d.FormatLevel != 7 {
+		t.Fatalf("the level is %d: %v", d.FormatLevel, err)
+	}
+	accepted := accept(node)
+	_, raised := node.UpgradeCluster(ctx)
+	_, started := client.Run(ctx, dial(t, node.APIAddr()), greet, "a")
+	if err := errors.Join(accepted, raised, started); err != nil {
+		t.Error(err)
 	}
 }
 
