@@ -43,16 +43,20 @@ func (c *Config) FitDisk(diskBytes uint64) {
 func (h *Host) SpaceNeeded() (need uint64) {
 	h.whileOpen(func() {
 		log, state := h.StoreMetrics()
-		merged := state.Levels[0].TablesSize
-		for _, level := range state.Levels[1:] {
-			if level.TablesSize > 0 {
-				merged += min(level.TablesSize, h.cfg.baseLevelBytes())
-				break
-			}
-		}
+		merged := nextCompactionBytes(state, h.cfg.baseLevelBytes())
 		need = log.MemTable.Size + state.MemTable.Size + uint64(max(merged-state.Compact.InProgressBytes, 0))
 	})
 	return need
+}
+
+// nextCompactionBytes estimates how much a compaction of level 0 writes. It counts all levels below, up to the size of the
+// base level: the first one may have a few bytes while a compaction passes through it, and then none again.
+func nextCompactionBytes(m *pebble.Metrics, baseLevelBytes int64) int64 {
+	var below int64
+	for _, level := range m.Levels[1:] {
+		below += level.TablesSize
+	}
+	return m.Levels[0].TablesSize + min(below, baseLevelBytes)
 }
 
 // FreeSpace makes the host free the space of deleted data soon. Call it again and again while space is short.

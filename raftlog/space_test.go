@@ -42,9 +42,22 @@ func TestFreeSpaceAfterDeletions(t *testing.T) {
 				h.FreeSpace()
 			}
 			time.Sleep(2 * freeingPause) // a pass ends, and the next one may begin
+			synctest.Wait()              // a compaction that is tried again in this instant has written a part of its table
 			if _, used, err := h.DiskUse(); err != nil || used/rowBytes != step.rowsOnDisk {
 				t.Errorf("%+v: the state takes the space of %d rows: %v", step, used/rowBytes, err)
 			}
 		}
 	})
+}
+
+// Otherwise each pass that frees space ends "nearly full" for a moment, and lets new starts in.
+func TestCompactionOnItsWayDownLowersNoEstimate(t *testing.T) {
+	var m pebble.Metrics
+	m.Levels[6].TablesSize = 100 << 20
+	for _, passing := range []int64{0, 1000} {
+		m.Levels[5].TablesSize = passing
+		if got := nextCompactionBytes(&m, 64<<20); got != 64<<20 {
+			t.Errorf("with %d bytes in level 5, the estimate is %d", passing, got)
+		}
+	}
 }
