@@ -52,7 +52,9 @@ func nodeProblems(d Description) (all []string) {
 		if node.Release == "" && len(node.Problems) > 0 {
 			all = append(all, fmt.Sprintf("the stores of node %s do not open", node.Name))
 		}
-		if node.DiskLow {
+		if node.DiskFull {
+			all = append(all, fmt.Sprintf("the disk of node %s is full", node.Name))
+		} else if node.DiskLow {
 			all = append(all, fmt.Sprintf("the disk of node %s is nearly full", node.Name))
 		}
 		if len(node.DamagedFiles) > 0 {

@@ -5,6 +5,7 @@ package nodetest
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,6 +82,10 @@ func TestFullDisks(t *testing.T) {
 		}
 		if d, err := a.Describe(t.Context()); err != nil || !d.Nodes[0].DiskLow || d.Nodes[0].DiskFull || !d.Nodes[1].DiskFull || d.Nodes[2].DiskLow || d.Nodes[2].DiskFree != diskFine {
 			t.Errorf("%v, %s", err, route.MustJSON(d.Nodes))
+		}
+		want := []string{"the disk of node a is nearly full", "the disk of node b is full"}
+		if o, err := a.Overview(t.Context(), history.DefaultTaskHub); err != nil || !slices.Equal(o.NodeProblems, want) {
+			t.Errorf("the overview has %q: %v", o.NodeProblems, err)
 		}
 
 		// What exists can end.
