@@ -265,7 +265,12 @@ func (o *Orchestration) Tags() map[string]string { return maps.Clone(o.h.Tags())
 // Tags stay when the orchestration continues as new. All names and values of an instance
 // may have at most 16 KiB. If the tag is invalid, SetTag changes nothing and returns an
 // error.
-func (o *Orchestration) SetTag(name, value string) error { return o.h.SetTag(name, value) }
+func (o *Orchestration) SetTag(name, value string) error {
+	if err := checkTagNames(o, map[string]string{name: value}); err != nil {
+		return err
+	}
+	return o.h.SetTag(name, value)
+}
 
 // DeleteTag deletes a tag of the instance, if it exists.
 func (o *Orchestration) DeleteTag(name string) { o.h.DeleteTag(name) }

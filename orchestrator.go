@@ -246,6 +246,9 @@ func applyChild(from Sender, opts []ChildOption) childOptions {
 	if o, ok := from.(*Orchestration); ok && len(o.registry.inherited) > 0 {
 		ChildTags(o.inherit(options.tags)).child(&options)
 	}
+	if options.err == nil {
+		options.err = checkTagNames(from, options.tags)
+	}
 	return options
 }
 
@@ -279,7 +282,7 @@ func ChildID(id history.InstanceID) ChildOption {
 }
 
 // ChildTags sets the tags. Names and values must be UTF-8, and have at most
-// [history.MaxTagsBytes] in total.
+// [history.MaxTagsBytes] in total. An unknown name that begins with "reprise." fails the start.
 func ChildTags(tags map[string]string) ChildOption {
 	return childOption(func(s *childOptions) {
 		s.tags = tags

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -42,6 +43,15 @@ func (o *Orchestration) inherit(own map[string]string) (all map[string]string) {
 	}
 	maps.Copy(all, own)
 	return all
+}
+
+// checkTagNames refuses a tag of an instance that looks like a setting, and is none.
+func checkTagNames(from Sender, tags map[string]string) error {
+	err := decision.CheckInstanceTags(tags)
+	if o, ok := from.(*Orchestration); ok && err != nil && !o.h.Corrected(patches.RefusesUnknownTags) {
+		return nil
+	}
+	return err
 }
 
 // tagEvent adds the tags that an event inherits.

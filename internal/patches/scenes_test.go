@@ -123,6 +123,9 @@ var scenes = map[string]scene{
 	patches.RefusesLargeTags: {options: []reprise.RegistryOption{reprise.InheritTags("tenant")}, code: func(o *reprise.Orchestration) error {
 		return errors.Join(o.SetTag("tenant", strings.Repeat("x", history.MaxMessageTagsBytes)), yes.Send(o, "other", 1))
 	}},
+	patches.RefusesUnknownTags: {code: func(o *reprise.Orchestration) error {
+		return errorOf(program.StartDetached(o, reprise.None{}, reprise.ChildTags(map[string]string{"reprise.queueKey": "acme"})))
+	}},
 	patches.DoneSeesArrival: {messages: []history.Body{raised("yes", "1")}, code: func(o *reprise.Orchestration) error {
 		return errors.Join(o.Sleep(time.Hour), show(o, yes.Receive(o).Done()))
 	}},

@@ -37,6 +37,7 @@ const (
 	RetriesLocalTrouble       = "reprise.local-trouble-is-retried"
 	DoubtsServerErrors        = "reprise.http-server-error-may-have-acted"
 	CarriedIsNoHistory        = "reprise.carried-is-no-history"
+	RefusesUnknownTags        = "reprise.unknown-tag-is-refused"
 )
 
 // The names of markers, or their beginnings.
@@ -110,6 +111,7 @@ var Table = map[string]Row{
 	RetriesLocalTrouble:       {8, 0, "any error of a local activity without a policy was final"},
 	DoubtsServerErrors:        {8, 0, "a durable HTTP call took a status such as 500 for proof that the server had done nothing"},
 	CarriedIsNoHistory:        {8, 0, "ShouldContinueAsNew was true although the next execution would begin with most of the history"},
+	RefusesUnknownTags:        {8, 0, "a tag that looked like a setting, and was none, had no effect"},
 
 	Edition:        {0, 0, "the execution has today's rules; their version follows"},
 	RefusedUpdate:  {0, 0, "the check has refused an update that had waited; its number follows"},
