@@ -148,9 +148,9 @@ func (o *Orchestration) WithoutPlace(fn func()) {
 	o.h.WithoutPlace(fn)
 }
 
-// DeclareQueue makes nodes and Go workers tell the cluster the limits of the queue when they start. A queue needs that
-// if its starts have only its name: those of the command line, the HTTP API and other SDKs. [Registry.Err] returns what
-// is wrong with the queue.
+// DeclareQueue makes nodes and Go workers tell the cluster the limits of the queue. The newest release that runs wins,
+// unless it is a canary. A queue needs that if its starts have only its name: those of the command line, the HTTP API
+// and other SDKs. [Registry.Err] returns what is wrong with the queue.
 func DeclareQueue(r *Registry, q Queue) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

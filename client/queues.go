@@ -49,9 +49,16 @@ func (q *Queues) Change(ctx context.Context, change history.QueueChange) (histor
 // Declare tells the cluster the limits that the code has for a queue, as a start in the queue does. What
 // operators have set stays, and wins. The role work is enough for it.
 func (q *Queues) Declare(ctx context.Context, name string, limits history.QueueLimits) error {
-	_, err := ask(ctx, q.client, q.call("declare", name, true), reprisev1.NewQueueServiceClient, reprisev1.QueueServiceClient.DeclareQueue,
-		&reprisev1.DeclareQueueRequest{Queue: name, Limits: wire.FromQueueLimits(&limits)})
+	_, err := q.DeclareAsRelease(ctx, history.QueueDeclaration{Queue: name, Limits: limits})
 	return err
+}
+
+// DeclareAsRelease is [Queues.Declare] for Go workers. It changes nothing while a newer release runs, or for a canary.
+// If follows is set, the worker must repeat it from time to time, with Again.
+func (q *Queues) DeclareAsRelease(ctx context.Context, d history.QueueDeclaration) (follows bool, _ error) {
+	m, err := ask(ctx, q.client, q.call("declare", d.Queue, true), reprisev1.NewQueueServiceClient, reprisev1.QueueServiceClient.DeclareQueue,
+		&reprisev1.DeclareQueueRequest{Queue: d.Queue, Limits: wire.FromQueueLimits(&d.Limits), Release: d.Release, Again: d.Again})
+	return m.GetFollows(), err
 }
 
 // call returns a call that goes to the owner of a queue.

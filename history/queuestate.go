@@ -67,6 +67,8 @@ type QueueDetail struct {
 	// Holders and Waiters are the first runs of the key, if the query names one. Waiters are in their order.
 	Holders []QueuedRun `json:"holders,omitempty"`
 	Waiters []QueuedRun `json:"waiters,omitempty"`
+	// Declarers does not reach clients.
+	Declarers Declarers `json:"-" msgpack:",omitempty"`
 }
 
 // QueueChange changes a queue, or one of its keys. What is nil stays as it is.
@@ -75,12 +77,24 @@ type QueueChange struct {
 	Key   *string
 	// Declared replaces the limits of the code.
 	Declared *QueueLimits
+	// Declarers replaces the releases that have declared the queue. Only nodes set it.
+	Declarers *Declarers `json:"-" msgpack:",omitempty"`
 	// Reset forgets the limits that operators have set, before the others apply. A pause stays.
 	Reset                     bool
 	PerKey, InAll, MaxWaiting *int
 	Paused                    *bool
 	// Delete forgets the queue with its settings. That is refused while it has runs.
 	Delete bool
+}
+
+// QueueDeclaration is what a running program says about a queue.
+type QueueDeclaration struct {
+	Queue  string
+	Limits QueueLimits
+	// Release is that of the program. Without one, the limits always apply.
+	Release string
+	// Again is set if the process has declared the queue before. Then it only takes over from another release.
+	Again bool
 }
 
 // QueuePosition says why a run has no place yet.

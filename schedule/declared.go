@@ -1,9 +1,6 @@
 package schedule
 
-import "slices"
-
-// Several releases may declare a schedule at once. The state knows in which order it has first heard from them, and
-// whose declaration counts. Another release takes over if it is newer, or if that one is gone.
+import "github.com/reprise-run/reprise/history"
 
 // Declaration says what a schedule has to do with the code that declares it. It is zero if no code has done that.
 type Declaration struct {
@@ -33,8 +30,9 @@ func (d Declaration) String() string {
 // HeldByOperator reports whether the schedule needs a [Reset] to follow its code.
 func (d Declaration) HeldByOperator() bool { return d.Status == Overridden || d.Status == Differs }
 
-// A state forgets the oldest release that is gone beyond fewReleases, and any beyond maxReleases.
-const fewReleases, maxReleases = 8, 32
+func (s *State) declarers() history.Declarers {
+	return history.Declarers{Counts: s.Declared.Release, Heard: s.Releases}
+}
 
 // Heeds reports whether a [Declare] would change the schedule. Only then is it worth a write.
 func (s *State) Heeds(c Command) bool {
@@ -44,9 +42,7 @@ func (s *State) Heeds(c Command) bool {
 
 // declaration returns what holds after a [Declare], if its release is the one that counts.
 func (s *State) declaration(c Command) (next Declaration, wins bool) {
-	rank := slices.Index(s.Releases, c.Release)
-	newest := rank < 0 || rank == len(s.Releases)-1
-	wins = newest || rank >= slices.Index(s.Releases, s.Declared.Release) || slices.Contains(c.Gone, s.Declared.Release)
+	newest, wins := s.declarers().IsNewest(c.Release), s.declarers().YieldsTo(c.Release, c.Gone)
 	switch status := s.Declared.Status; {
 	case status == Applied || status == Resetting:
 		return Declaration{c.Release, Applied}, wins
@@ -63,12 +59,7 @@ func (st *step) declare(c Command, a *Answer) {
 	if !wins {
 		return
 	}
-	if st.Declared = next; !slices.Contains(st.Releases, c.Release) {
-		if i := slices.IndexFunc(st.Releases, func(r string) bool { return slices.Contains(c.Gone, r) }); i >= 0 && len(st.Releases) >= fewReleases {
-			st.Releases = slices.Delete(st.Releases, i, i+1)
-		}
-		st.Releases = last(append(st.Releases, c.Release), maxReleases)
-	}
+	st.Declared, st.Releases = next, st.declarers().After(c.Release, c.Gone).Heard
 	if next.Status == Applied {
 		a.Changed = !st.Spec.Equal(*c.Spec)
 		st.replace(c.Spec)

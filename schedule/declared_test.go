@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // declare declares the schedule with the name of the release as its description.
@@ -17,12 +19,12 @@ func TestStragglerStaysOlderThanManyReleases(t *testing.T) {
 	b := newBoard(t, func(s *Spec) { s.Description = "first" })
 	b.declare("first")
 	b.change(Command{Action: Pause})
-	for i := range 2 * maxReleases {
+	for i := range 2 * history.MaxDeclarers {
 		if release := fmt.Sprint("v", i); !b.declare(release, slices.Clone(b.s.Releases[1:])...).Changed || b.declare("first").Changed {
 			t.Fatalf("after %s, it follows %+v", release, b.s.Declared)
 		}
 	}
-	if len(b.s.Releases) != fewReleases || !b.s.Paused {
+	if len(b.s.Releases) != history.FewDeclarers || !b.s.Paused {
 		t.Errorf("it knows %v, and is paused: %v", b.s.Releases, b.s.Paused)
 	}
 }

@@ -72,7 +72,7 @@ func (w *Worker) hub() declared.Hub {
 			return changed, explainDenied(err)
 		},
 		Ready:        func() bool { return w.inner.Serving() == nil },
-		DeclareQueue: w.client.Queues().Declare,
+		DeclareQueue: w.client.Queues().DeclareAsRelease,
 		Final:        func(err error) bool { return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrDenied) },
 		Reachable:    w.inner.Connected,
 	}

@@ -946,9 +946,13 @@ func (x *ChangeQueueResponse) GetQueue() *Queue {
 }
 
 type DeclareQueueRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	Limits        *QueueLimits           `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	Limits *QueueLimits           `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
+	// release is that of the program. The limits of an older release or of a canary do not apply. Empty: they always do.
+	Release string `protobuf:"bytes,3,opt,name=release,proto3" json:"release,omitempty"`
+	// again is set if the process has declared the queue before. Then it only takes over from another release.
+	Again         bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -997,8 +1001,24 @@ func (x *DeclareQueueRequest) GetLimits() *QueueLimits {
 	return nil
 }
 
+func (x *DeclareQueueRequest) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *DeclareQueueRequest) GetAgain() bool {
+	if x != nil {
+		return x.Again
+	}
+	return false
+}
+
 type DeclareQueueResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// follows is set if the queue follows the newest release. Then the process declares it again from time to time.
+	Follows       bool `protobuf:"varint,1,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1031,6 +1051,13 @@ func (x *DeclareQueueResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeclareQueueResponse.ProtoReflect.Descriptor instead.
 func (*DeclareQueueResponse) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeclareQueueResponse) GetFollows() bool {
+	if x != nil {
+		return x.Follows
+	}
+	return false
 }
 
 var File_reprise_v1_queues_proto protoreflect.FileDescriptor
@@ -1121,11 +1148,14 @@ const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\f_max_waitingB\t\n" +
 	"\a_paused\">\n" +
 	"\x13ChangeQueueResponse\x12'\n" +
-	"\x05queue\x18\x01 \x01(\v2\x11.reprise.v1.QueueR\x05queue\"\\\n" +
+	"\x05queue\x18\x01 \x01(\v2\x11.reprise.v1.QueueR\x05queue\"\x8c\x01\n" +
 	"\x13DeclareQueueRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
-	"\x06limits\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\"\x16\n" +
-	"\x14DeclareQueueResponse2\xc5\x02\n" +
+	"\x06limits\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\x12\x18\n" +
+	"\arelease\x18\x03 \x01(\tR\arelease\x12\x14\n" +
+	"\x05again\x18\x04 \x01(\bR\x05again\"0\n" +
+	"\x14DeclareQueueResponse\x12\x18\n" +
+	"\afollows\x18\x01 \x01(\bR\afollows2\xc5\x02\n" +
 	"\fQueueService\x12K\n" +
 	"\n" +
 	"ListQueues\x12\x1d.reprise.v1.ListQueuesRequest\x1a\x1e.reprise.v1.ListQueuesResponse\x12E\n" +

@@ -125,6 +125,7 @@ type Backend interface {
 	Schedules(ctx context.Context, hub history.TaskHub, cursor string, limit int) (all []schedule.View, next string, err error)
 	Queues(context.Context, history.TaskHub) ([]history.QueueState, error)
 	Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error)
+	DeclareQueue(context.Context, history.TaskHub, history.QueueDeclaration, leader.RequestIdentity) (follows bool, _ error)
 	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
 	Limiters(context.Context, history.TaskHub) ([]history.LimiterState, error)
 	Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error)

@@ -108,6 +108,9 @@ func (idle) Queues(context.Context, history.TaskHub) ([]history.QueueState, erro
 func (idle) Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error) {
 	return history.QueueDetail{}, errIdle
 }
+func (idle) DeclareQueue(context.Context, history.TaskHub, history.QueueDeclaration, leader.RequestIdentity) (bool, error) {
+	return false, errIdle
+}
 func (idle) ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error) {
 	return history.QueueState{}, errIdle
 }

@@ -212,6 +212,9 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	if backfill, ok := req.(*reprisev1.BackfillScheduleRequest); ok && backfill.GetCount() {
 		need = reader // it changes nothing
 	}
+	if queue, ok := req.(*reprisev1.DeclareQueueRequest); ok && queue.GetAgain() {
+		need = answers
+	}
 	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
 		need = answers
 	}

@@ -63,10 +63,19 @@ func (s *queueService) ChangeQueue(ctx context.Context, m *reprisev1.ChangeQueue
 	return &reprisev1.ChangeQueueResponse{Queue: wire.FromQueue(q)}, err
 }
 
-// DeclareQueue replaces the limits of the code. Its answer is empty, because a worker may not read.
+// DeclareQueue replaces the limits of the code. Its answer lacks the queue, because a worker may not read.
 func (s *queueService) DeclareQueue(ctx context.Context, m *reprisev1.DeclareQueueRequest) (*reprisev1.DeclareQueueResponse, error) {
-	_, err := s.change(ctx, declaration(m))
-	return &reprisev1.DeclareQueueResponse{}, err
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	who, err := identityOrNew(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := history.QueueDeclaration{Queue: m.GetQueue(), Limits: *declaration(m).Declared, Release: m.GetRelease(), Again: m.GetAgain()}
+	follows, err := s.backend.DeclareQueue(ctx, hub, d, who)
+	return &reprisev1.DeclareQueueResponse{Follows: follows}, err
 }
 
 func declaration(m *reprisev1.DeclareQueueRequest) history.QueueChange {

@@ -19,7 +19,7 @@ const (
 	longestPause = 4 * time.Second
 	// warnPause is the time between two warnings about attempts, once the pauses have stopped growing.
 	warnPause = time.Minute
-	// followPause is the time between two looks at the schedules. With many of them, it is a second for each.
+	// followPause is the time between two looks at the queues and schedules. With many of them, it is a second for each.
 	followPause = 30 * time.Second
 )
 
@@ -33,8 +33,8 @@ type Hub struct {
 	Declare func(context.Context, schedule.Spec) (changed bool, _ error)
 	// Ready reports whether the program runs all its code, which preflight may withhold. Nil: it does.
 	Ready func() bool
-	// DeclareQueue replaces the limits that code has given a queue.
-	DeclareQueue func(ctx context.Context, name string, limits history.QueueLimits) error
+	// DeclareQueue declares a queue, and reports whether that must be repeated.
+	DeclareQueue func(context.Context, history.QueueDeclaration) (follows bool, _ error)
 	// QueuesDeclared is called when no queue needs another try, perhaps several times. It may be nil.
 	QueuesDeclared func()
 	// Final reports whether an error of these would come again.
@@ -49,6 +49,7 @@ type Program struct {
 	registry  *reprise.Registry
 	log       *slog.Logger
 	schedules []*declaration
+	followed  []history.QueueDeclaration // the queues to declare again
 }
 
 // New returns a program that has declared nothing yet.
@@ -63,18 +64,19 @@ func New(hub Hub, r *reprise.Registry, log *slog.Logger) *Program {
 // Declare declares the queues and schedules once.
 func (p *Program) Declare(ctx context.Context) { p.declareAll(ctx, p.registry.Queues(), p.schedules) }
 
-// Follow is [Program.Declare], and then looks at the schedules until ctx is done. A declaration may count later: when a
+// Follow is [Program.Declare], and then looks at the queues and schedules until ctx is done. A declaration may count later: when a
 // newer release is gone, a canary has ended, or an operator has reset the schedule.
 func (p *Program) Follow(ctx context.Context) {
 	for queues, left := p.registry.Queues(), p.schedules; ; queues = nil {
-		if left = p.declareAll(ctx, queues, left); len(left) == 0 {
+		if left = p.declareAll(ctx, queues, left); len(left)+len(p.followed) == 0 {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-idle.Of(ctx).After(max(followPause, time.Duration(len(left))*time.Second)):
+		case <-idle.Of(ctx).After(max(followPause, time.Duration(len(left)+len(p.followed))*time.Second)):
 		}
+		p.followQueues(ctx)
 	}
 }
 
@@ -87,7 +89,7 @@ func (p *Program) declareAll(ctx context.Context, queues []reprise.Queue, left [
 		if warn {
 			warned = time.Now()
 		}
-		if queues = declareQueues(ctx, hub, queues, log, warn); len(queues) == 0 && hub.QueuesDeclared != nil {
+		if queues = p.declareQueues(ctx, queues, warn); len(queues) == 0 && hub.QueuesDeclared != nil {
 			hub.QueuesDeclared()
 		}
 		var later []*declaration

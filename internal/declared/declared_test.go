@@ -21,12 +21,12 @@ func TestLongRefusalGetsManyAttemptsAndFewWarnings(t *testing.T) {
 		thaw := time.Now().Add(time.Hour) // simulated
 		refusals, done := 0, false
 		hub := Hub{
-			DeclareQueue: func(context.Context, string, history.QueueLimits) error {
+			DeclareQueue: func(context.Context, history.QueueDeclaration) (bool, error) {
 				if time.Now().After(thaw) {
-					return nil
+					return false, nil
 				}
 				refusals++
-				return errors.New("frozen")
+				return false, errors.New("frozen")
 			},
 			QueuesDeclared: func() { done = true },
 			Final:          func(error) bool { return false },

@@ -19,7 +19,9 @@ func setAll(v reflect.Value, n *int64) {
 		v.Set(reflect.ValueOf(time.Unix(*n, 0).UTC()))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			setAll(v.Field(i), n)
+			if v.Type().Field(i).Tag.Get("json") != "-" { // the others are not for clients
+				setAll(v.Field(i), n)
+			}
 		}
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

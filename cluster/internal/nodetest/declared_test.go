@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -23,9 +24,11 @@ var billsPrice = reprise.NewOrchestrator[int, int]("bills-price")
 func declarePrice(r *reprise.Registry, price int) {
 	reprise.Bind(r, billsPrice, func(_ *reprise.Orchestration, price int) (int, error) { return price, nil })
 	reprise.Schedule(r, "billing", billsPrice, price, reprise.Cron("@daily"))
+	reprise.DeclareQueue(r, reprise.NewQueue("bills", reprise.InAll(price)))
 }
 
-// priceList is a cluster whose programs declare the schedule "billing", each with its own price.
+// priceList is a cluster whose programs declare the schedule "billing", each with its own price. That is also their limit
+// for the queue "bills".
 type priceList struct{ *theatre }
 
 // deploy starts a Go worker with a real client.
@@ -124,6 +127,39 @@ func TestScheduleFollowsTheNewestRelease(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestQueueFollowsTheNewestRelease(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.three()
+		p := priceList{&theatre{testCluster: w, ports: map[string]theatrePort{}}}
+		for name := range w.nodes {
+			p.open(name)
+		}
+		limitIs := func(want int, after string) {
+			pass(35 * time.Second)
+			if q, err := w.nodes["a"].Queue(w.within(time.Minute), "default", history.QueueQuery{Queue: "bills"}); q.Limits.InAll != want {
+				t.Errorf("after %s, the limit is %d, want %d: %v", after, q.Limits.InAll, want, err)
+			}
+		}
+		p.deploy("v1", 10)
+		limitIs(10, "the first release")
+		p.canary("v2")
+		stop := p.deploy("v2", 12)
+		limitIs(10, "a canary")
+		p.canary("")
+		limitIs(12, "the end of the canary")
+		p.deploy("v1", 10)
+		limitIs(12, "a restart of the old release")
+		stop()
+		limitIs(10, "a rollback")
+		p.deploy("v1", 11)
+		limitIs(11, "a new configuration")
+		if _, err := w.nodes["a"].ChangeQueue(w.within(time.Minute), "default", history.QueueChange{Queue: "bills", Delete: true}, leader.RequestIdentity{ID: "delete", Sent: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+		limitIs(0, "its deletion")
+	})
 }
 
 // The node is the program here. It keeps the name of its release, as if the price came from its configuration.

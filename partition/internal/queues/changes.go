@@ -62,6 +62,9 @@ func Change(s rows.Store, a Address, c history.QueueChange, now time.Time) (Effe
 			if c.Declared != nil {
 				o.declaredAt = now.UnixNano()
 			}
+			if c.Declarers != nil {
+				o.declarers = *c.Declarers
+			}
 			o.declared = cmp.Or(c.Declared, o.declared)
 			changeQueueSettings(&o.set, c)
 			o.reviewIfRaised(was)

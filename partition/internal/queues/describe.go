@@ -104,6 +104,9 @@ func (q *queueRow) describe() string {
 	if l := q.declared; l != nil {
 		text += fmt.Sprintf(" per-key=%d in-all=%d max-waiting=%d when-full=%v", l.PerKey, l.InAll, l.MaxWaiting, l.WhenFull)
 	}
+	if d := q.declarers; d.Counts != "" {
+		text += fmt.Sprintf(" release=%q of %q", d.Counts, d.Heard)
+	}
 	if q.reviews > 0 {
 		text += fmt.Sprintf(" reviews=%d from=%q", q.reviews, q.reviewFrom)
 	}

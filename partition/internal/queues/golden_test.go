@@ -56,6 +56,13 @@ func TestGoldenOrderedQueues(t *testing.T) {
 	compareRows(t, "testdata/orderedqueues.golden.txt", q.store.Store)
 }
 
+// TestGoldenDeclaredQueue fixes the form of format level 8.
+func TestGoldenDeclaredQueue(t *testing.T) {
+	q := newTestQueue(t)
+	q.change(history.QueueChange{Declared: &history.QueueLimits{InAll: 2}, Declarers: &history.Declarers{Counts: "v1", Heard: []string{"v1", "v2"}}})
+	compareRows(t, "testdata/declaredqueue.golden.txt", q.store.Store)
+}
+
 func compareRows(t *testing.T, golden string, s memrows.Store) {
 	datadriven.RunTest(t, golden, func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s)) {

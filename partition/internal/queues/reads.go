@@ -54,7 +54,7 @@ func Read(r rows.Reader, a Address, query history.QueueQuery) (d history.QueueDe
 	if err != nil {
 		return d, err
 	}
-	d.QueueState = q.state(a.Name)
+	d.QueueState, d.Declarers = q.state(a.Name), q.declarers
 	if query.Key == nil {
 		err = q.scanKeys(query.From, func(k *queueKeyRow) bool {
 			if len(d.KeyStates) == query.Max {

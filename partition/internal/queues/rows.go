@@ -196,10 +196,11 @@ type queueRow struct {
 	declaredAt int64            // like [history.QueueMessage].Prepared
 	aside      int64            // runs that are away or undecided
 	booked     int64
+	declarers  history.Declarers
 }
 
 func (q *queueRow) fieldCount() int {
-	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0)
+	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0, q.declarers.Counts != "", len(q.declarers.Heard) > 0)
 }
 
 func (q *queueRow) fields(c *pack.Codec) {
@@ -224,6 +225,8 @@ func (q *queueRow) fields(c *pack.Codec) {
 	pack.Number(c, &q.declaredAt)
 	pack.Number(c, &q.aside)
 	pack.Number(c, &q.booked)
+	pack.Text(c, &q.declarers.Counts)
+	pack.Texts(c, &q.declarers.Heard)
 }
 
 // queueSettingsField stores a limit that is not set as -1.
