@@ -126,7 +126,9 @@ func (c *Client) Status(ctx context.Context, id history.InstanceID) (Instance, e
 	if !m.GetExists() {
 		return Instance{}, fmt.Errorf("%s: %w", what.what, ErrNotFound)
 	}
-	return detailFromWire(m), nil
+	in := detailFromWire(m)
+	c.openCauses(&in)
+	return in, nil
 }
 
 // Wait returns when the instance has ended. It does not poll. The error is [ErrNotFound] if

@@ -14,7 +14,9 @@ func (c *Client) Overview(ctx context.Context) (history.Overview, error) {
 	what := c.general("overview", "get an overview")
 	what.long = true
 	m, err := ask(ctx, c, what, reprisev1.NewOverviewServiceClient, reprisev1.OverviewServiceClient.GetOverview, &reprisev1.GetOverviewRequest{})
-	return wire.Overview(m), err
+	o := wire.Overview(m)
+	c.openTroubles(ctx, o.Troubles)
+	return o, err
 }
 
 // CodeInUse counts the orchestrations of the task hub that have not ended, by name and version. A name without

@@ -28,5 +28,7 @@ func (c *Client) Why(ctx context.Context, id history.InstanceID) (why.Answer, er
 	what := c.reads(id, "why", "explain %q", id)
 	what.long = true
 	m, err := ask(ctx, c, what, reprisev1.NewWhyServiceClient, reprisev1.WhyServiceClient.Why, &reprisev1.WhyRequest{InstanceId: string(id)})
-	return wire.Why(m), err
+	answer := wire.Why(m)
+	c.openAnswer(ctx, id, &answer)
+	return answer, err
 }

@@ -60,6 +60,8 @@ type Cause struct {
 	Attempt     int    `json:"attempt,omitempty"`
 	LastFailure string `json:"lastFailure,omitempty"`
 	Node        string `json:"node,omitempty"` // it runs the attempt
+	// SealedFailure has the encrypted texts of LastFailure, for a client with the key.
+	SealedFailure string `json:"-" msgpack:",omitempty"`
 	// Token completes the activity from outside.
 	Token string `json:"token,omitempty"`
 	// Overdue is how many functions of the activity run on after their attempt. They count towards

@@ -302,9 +302,14 @@ func aboutParked(c history.Cause) []string {
 	return nil
 }
 
+// HasFailed returns the first sentence of the answer for an orchestration that has failed.
+func HasFailed(id history.InstanceID, failure *history.Failure) string {
+	return fmt.Sprintf("%s has failed: %q.", id, history.BriefReason(history.JoinLines(failure.Message)))
+}
+
 // failed says how an orchestration has failed, and names the first activity that caused it.
 func failed(id history.InstanceID, failure *history.Failure) []string {
-	all := []string{fmt.Sprintf("%s has failed: %q.", id, history.BriefReason(history.JoinLines(failure.Message)))}
+	all := []string{HasFailed(id, failure)}
 	for f := range failure.All() {
 		if a := f.Activity; a != nil {
 			return append(all, fmt.Sprintf("The error comes from activity %q (task %d) of %s.", a.Name, a.TaskID, a.Instance))

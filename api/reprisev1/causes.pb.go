@@ -282,7 +282,9 @@ type Cause struct {
 	// subject is what the reason names, such as a worker, labels or drained nodes.
 	Subject string `protobuf:"bytes,24,opt,name=subject,proto3" json:"subject,omitempty"`
 	// needs_person is set with a code if the work waits until somebody acts.
-	NeedsPerson   bool `protobuf:"varint,25,opt,name=needs_person,json=needsPerson,proto3" json:"needs_person,omitempty"`
+	NeedsPerson bool `protobuf:"varint,25,opt,name=needs_person,json=needsPerson,proto3" json:"needs_person,omitempty"`
+	// sealed_failure has the encrypted texts of last_failure, for a client with the key.
+	SealedFailure []byte `protobuf:"bytes,26,opt,name=sealed_failure,json=sealedFailure,proto3" json:"sealed_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -492,6 +494,13 @@ func (x *Cause) GetNeedsPerson() bool {
 	return false
 }
 
+func (x *Cause) GetSealedFailure() []byte {
+	if x != nil {
+		return x.SealedFailure
+	}
+	return nil
+}
+
 // StepToCheck is a step whose effect a person must check.
 type StepToCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -604,7 +613,7 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\x03R\x04more\x12\x18\n" +
 	"\askipped\x18\x06 \x01(\tR\askipped\x12\x1a\n" +
-	"\breplaced\x18\a \x01(\bR\breplaced\"\x92\x06\n" +
+	"\breplaced\x18\a \x01(\bR\breplaced\"\xb9\x06\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -632,7 +641,8 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x05queue\x18\x16 \x01(\v2\x19.reprise.v1.QueuePositionR\x05queue\x12\x12\n" +
 	"\x04code\x18\x17 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x18 \x01(\tR\asubject\x12!\n" +
-	"\fneeds_person\x18\x19 \x01(\bR\vneedsPersonB\a\n" +
+	"\fneeds_person\x18\x19 \x01(\bR\vneedsPerson\x12%\n" +
+	"\x0esealed_failure\x18\x1a \x01(\fR\rsealedFailureB\a\n" +
 	"\x05_task\"\xc9\x01\n" +
 	"\vStepToCheck\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +

@@ -22,7 +22,7 @@ func fromCause(c history.Cause) *reprisev1.Cause {
 		Node: c.Node, Token: c.Token, Overdue: int32(c.Overdue), Lost: c.Lost, More: c.More,
 		OnWorker: c.OnWorker, OnGoWorker: c.OnGoWorker, Worker: text(c.Worker),
 		Limiter: fromLimiterWait(c.Limiter), Queue: fromQueuePosition(c.Queue),
-		Code: c.Code, Subject: text(c.Subject), NeedsPerson: c.NeedsPerson,
+		Code: c.Code, Subject: text(c.Subject), NeedsPerson: c.NeedsPerson, SealedFailure: []byte(c.SealedFailure),
 	}
 }
 
@@ -43,7 +43,7 @@ func cause(c *reprisev1.Cause) history.Cause {
 		Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), Lost: c.GetLost(), More: c.GetMore(),
 		OnWorker: c.GetOnWorker(), OnGoWorker: c.GetOnGoWorker(), Worker: c.GetWorker(),
 		Limiter: limiterWait(c.GetLimiter()), Queue: queuePosition(c.GetQueue()),
-		Code: c.GetCode(), Subject: c.GetSubject(), NeedsPerson: c.GetNeedsPerson(),
+		Code: c.GetCode(), Subject: c.GetSubject(), NeedsPerson: c.GetNeedsPerson(), SealedFailure: string(c.GetSealedFailure()),
 	}
 }
 

@@ -14,7 +14,7 @@ func TestCauses(t *testing.T) {
 	cause := history.Cause{
 		Kind: history.WaitsForActivity, Target: "charge", Name: "n", Version: "2", Task: &task, Since: at, Until: at, Reason: "r", Began: at,
 		Code: "no-labels", Subject: "gpu=yes", NeedsPerson: true,
-		State: history.ActivityRunning, Attempt: 2, LastFailure: "f", Node: "a", Token: "t", Overdue: 3, Lost: true, More: 4, OnWorker: true, OnGoWorker: true, Worker: "w",
+		State: history.ActivityRunning, Attempt: 2, LastFailure: "f", SealedFailure: "\xff", Node: "a", Token: "t", Overdue: 3, Lost: true, More: 4, OnWorker: true, OnGoWorker: true, Worker: "w",
 		Limiter: &history.LimiterWait{Limiter: "l"}, Queue: &history.QueuePosition{Number: 4},
 	}
 	untaken := history.Untaken{Name: "paid", Update: true, Arrived: at, Bytes: 5, More: 6, Skipped: "s", Replaced: true}

@@ -46,7 +46,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	addRows(&cs, history.WaitsForActivity, rec.Activities, partition.ReadActivities, func(c *history.Cause, a *partition.Activity) {
 		rd.describeActivity(addr, c, a)
 		if r, again := codeRetryOf(rec.Retries, *c.Task); again {
-			c.Since, c.Attempt, c.LastFailure = r.First, r.Attempt, r.LastFailure
+			c.Since, c.Attempt, c.LastFailure, c.SealedFailure = r.First, r.Attempt, r.LastFailure, ""
 		}
 	})
 	addRows(&cs, history.WaitsForChild, rec.Children, partition.ReadChildren, func(c *history.Cause, child partition.Child) {
@@ -210,6 +210,9 @@ func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(pa
 // describeActivity says where an activity is.
 func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a *partition.Activity) {
 	c.Target, c.Since, c.Attempt, c.LastFailure, c.Lost = a.Name, a.First, a.Attempt, a.LastFailure, a.MayHaveActed
+	if f := a.Panic; f != nil && strings.HasPrefix(a.LastFailure, f.Brief()) { // or it is that of an earlier attempt
+		c.SealedFailure = string(f.Data)
+	}
 	if a.Canceled {
 		defer describeCanceled(c, a)
 	}

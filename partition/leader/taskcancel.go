@@ -140,5 +140,5 @@ func unknownAfterCancel(a *attempt, why string) *history.Failure {
 // describeCanceled changes the cause of an activity that was asked to end. It keeps where the attempt is.
 func describeCanceled(c *history.Cause, a *partition.Activity) {
 	c.State, c.Until, c.Reason = history.ActivityCanceled, a.CloseBy, a.CancelReason
-	c.LastFailure, c.Code, c.Subject, c.Limiter = "", "", "", nil
+	c.LastFailure, c.SealedFailure, c.Code, c.Subject, c.Limiter = "", "", "", "", nil
 }
