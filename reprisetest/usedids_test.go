@@ -103,6 +103,15 @@ func TestChosenIDOutlivesRetention(t *testing.T) {
 		}
 		nodes.Kill(nodes.Leader("o1"))
 		wantKinds(t, settleNow(t, c, 42, once), client.ErrAlreadyRan, client.ErrExists)
+		for id, ran := range map[history.InstanceID]bool{"o1": true, "o2": false} {
+			_, noStatus := c.Status(ctx, id)
+			_, noAnswer := c.Why(ctx, id)
+			for _, err := range []error{noStatus, noAnswer} {
+				if !errors.Is(err, client.ErrNotFound) || strings.Contains(err.Error(), `its run has happened: "settle" was Completed`) != ran {
+					t.Errorf("about %s: %v", id, err)
+				}
+			}
+		}
 		wantKinds(t, settleNow(t, c, 42, client.WithID("o1")), client.ErrAlreadyRan)
 		wantKinds(t, settleNow(t, c, 42, once, client.ReplaceExisting(history.Failed)), client.ErrAlreadyRan)
 		wantKinds(t, settleNow(t, c, 9900, once), client.ErrOtherInput)

@@ -105,7 +105,7 @@ func (s *repriseService) GetInstanceDetail(ctx context.Context, m *reprisev1.Get
 	}
 	in, err := s.backend.Status(ctx, leader.StatusRequest{Instance: ref, Run: run(ctx), Payloads: m.GetPayloads()})
 	switch {
-	case errors.Is(err, leader.ErrNotFound):
+	case errors.Is(err, leader.ErrNotFound) && !errors.Is(err, leader.ErrRetired): // the text of that error says more
 		return &reprisev1.GetInstanceDetailResponse{}, nil
 	case err != nil:
 		return nil, err

@@ -24,6 +24,8 @@ var (
 	ErrAlreadyRan = errors.New("orchestration instance already exists: a run with this ID has ended, and retention has deleted it")
 	// ErrNotFound: there is no such instance.
 	ErrNotFound = errors.New("no such instance")
+	// ErrRetired is the [ErrNotFound] of a status, if retention has left only the mark of the ID.
+	ErrRetired = fmt.Errorf("%w any more, but its run has happened", ErrNotFound)
 	// ErrRequestExpired: the request was first sent before the window in which answers are
 	// remembered. This copy was not executed; whether an earlier one was is unknown.
 	ErrRequestExpired = errors.New("the request is too old; whether an earlier copy of it was executed is unknown")

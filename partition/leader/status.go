@@ -95,6 +95,9 @@ func (l *Leader) Status(ctx context.Context, req StatusRequest) (Instance, error
 		return Instance{}, err
 	}
 	in, err := l.loop.readers.statusWithin(ctx, req)
+	if errors.Is(err, ErrNotFound) {
+		return in, l.loop.readers.whyMissing(req.Instance)
+	}
 	if err == nil && !in.Status.Ended() && l.loop.readers.disksFull() {
 		in.Causes, in.Waiting = append(in.Causes, fullDisks), append(in.Waiting, fullDisks.String())
 	}

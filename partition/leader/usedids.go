@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -83,6 +84,17 @@ func (r *StartRequest) refusal(l *loop, q *request, in *loadedInstance, old *par
 func alreadyRan(old *partition.Record) error {
 	return fmt.Errorf("%w: %q was %v at %s; choose another ID, or purge this one to run it again",
 		ErrAlreadyRan, old.Name, old.Status, old.Completed.Format(time.RFC3339))
+}
+
+// whyMissing returns the error for the status of an ID without a record.
+func (rd *readers) whyMissing(ref InstanceRef) error {
+	return rd.state.read(func(s partition.Reader) error {
+		past, err := partition.ReadPast(s, rd.cfg.secret(), partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID), nil)
+		if old := past.Run; old != nil {
+			return fmt.Errorf("%w: %q was %v at %s, and retention has deleted it", ErrRetired, old.Name, old.Status, old.Completed.Format(time.RFC3339))
+		}
+		return cmp.Or(err, ErrNotFound)
+	})
 }
 
 // firstInput returns the digest of the input with which a run was started. A child has none, and neither has a run from

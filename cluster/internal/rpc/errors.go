@@ -61,6 +61,7 @@ var codes = []struct {
 }{
 	{2, leader.ErrNotLeading},
 	{3, leader.ErrExists},
+	{143, leader.ErrRetired}, // before ErrNotFound, which it also is
 	{4, leader.ErrNotFound},
 	{5, leader.ErrRequestExpired},
 	{6, leader.ErrOverloaded},
