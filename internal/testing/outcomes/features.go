@@ -130,6 +130,8 @@ const (
 	Invoices Feature = "Invoices"
 	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
 	Session Feature = "Session"
+	// Dues has activities send messages, and is started again after its retention. That is short for all runs, likewise.
+	Dues Feature = "Dues"
 )
 
 // Kinds of steps in scenes.
@@ -279,7 +281,7 @@ var (
 	// badInRelease go wrong until the bad release is replaced.
 	badInRelease = features{Buggy, Fragile, Renamed, Resorts}
 	// exclusive scenes have a case of their own.
-	exclusive = features{Session, Invoices}
+	exclusive = features{Session, Invoices, Dues}
 	// leaving go on while work of theirs still runs.
 	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten, Hedge}
 	// mended are in most Guarded cases.
@@ -385,6 +387,7 @@ var catalog = []struct {
 	{role: inScene, percent: 25, all: features{Resorts}},
 	{role: asScene, percent: 5, all: features{Invoices}},
 	{role: inScene, percent: 100, all: features{ByChild, Listed}},
+	{role: asScene, percent: 4, all: features{Dues}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -402,5 +405,6 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
 	Payroll:   {features{Charge}, features{ByChild, Local, Slow}, features{Listed, Resorts}, nil},
 	Invoices:  {features{Charge}, features{ByChild, Local, BrokenOff, Slow}, features{ByOutbox}, nil},
+	Dues:      {features{Signal, Book, Raise}, features{BrokenOff}, nil, nil},
 	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

@@ -78,6 +78,7 @@ const (
 	laterIsLater      Rule = "what was sent later counts as later"
 	newestWins        Rule = "only a newer run displaces a run"
 	placeIsExclusive  Rule = "a place has one run, until its activities have ended"
+	idRunsOnce        Rule = "a chosen ID runs once, with its first input"
 	idleExpires       Rule = "an idle entity expires"
 	streamFitsResult  Rule = "readers keep the items of the results that the code saw"
 	publishedOnce     Rule = "readers get each publication once, also after a rewind"

@@ -143,6 +143,15 @@ var bugs = []plantedBug{
 		"	var secret []byte\n", "	var secret []byte; if BUG { input, inputs = nil, nil }\n", []Rule{keyHasOneCall, callActsOnce}, features{Invoices}},
 	{"local activities shorten a sleep", "engine/local.go",
 		"x.pause.localTime += d", "if !BUG { x.pause.localTime += d }", []Rule{timerKeepsTime}, features{Local, Slow, Sleep}},
+
+	{"retention frees a chosen ID", "partition/usedids.go",
+		"scheduled || r.Entity != nil", "BUG || scheduled || r.Entity != nil", []Rule{idRunsOnce}, features{Dues}},
+	{"a start with another input counts as a repetition", "partition/leader/usedids.go",
+		"if first.Differs(", "if !BUG && first.Differs(", []Rule{idRunsOnce}, features{Dues}},
+	{"a repeated activity sends its messages again", "client/repeats.go",
+		`if key == "" {`, `if BUG || key == "" {`, []Rule{callActsOnce}, features{Dues}},
+	{"retention deletes unread events", "partition/unread.go",
+		"return r.Status.Ended() && (", "return !BUG && r.Status.Ended() && (", []Rule{messageCountsOnce}, features{Dues}},
 }
 
 const (

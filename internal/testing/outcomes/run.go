@@ -134,6 +134,9 @@ func (r *trial) prepare(c Case) {
 	if c.has(Session) {
 		must(r.client.SetTaskHub(r.ctx, r.client.TaskHubName(), &history.HubSettings{Retain: history.Retention{Entities: entityStay}}))
 	}
+	if c.has(Dues) {
+		must(r.client.SetTaskHub(r.ctx, r.client.TaskHubName(), &history.HubSettings{Retain: history.Retention{Completed: runStay, Canceled: runStay, Terminated: runStay}}))
+	}
 	if c.has(Queued) {
 		for _, q := range queues {
 			must(r.client.Queues().Declare(r.ctx, q.Name(), q.Limits()))

@@ -65,6 +65,8 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, payroll, reprise.NoOutput(c.payroll))
 	reprise.Bind(r, payout, payOut)
 	reprise.Bind(r, invoices, reprise.NoOutput(c.invoices))
+	reprise.Bind(r, dues, reprise.NoOutput(c.dues))
+	reprise.Bind(r, remind, c.remind)
 	reprise.Bind(r, billing, c.bill)
 	reprise.Bind(r, lastBilled, c.trial.lastBilled)
 	reprise.Bind(r, write, c.write)
@@ -92,7 +94,7 @@ func (o *order) play(e *evidence) {
 	scenes := map[Feature]func(context.Context, *evidence) error{
 		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
 		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush, Billing: o.playBilling,
-		Payroll: o.playPayroll, Invoices: o.playInvoices,
+		Payroll: o.playPayroll, Invoices: o.playInvoices, Dues: o.playDues,
 	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)
