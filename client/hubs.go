@@ -50,12 +50,13 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 
 // SetTaskHub replaces the settings of a task hub. If fields are given, only these change, so somebody
 // else can change others at the same time. Nil settings let the task hub have those of all others again.
-// The empty name stands for all task hubs without settings of their own. Error: [ErrInvalid].
+// The empty name stands for all task hubs without settings of their own. A new archive needs EncryptTo or PlainArchive.
+// Error: [ErrInvalid].
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
 	what := c.general("set-task-hub", "set task hub %q", name)
 	req := &reprisev1.SetTaskHubRequest{Name: string(name)}
 	if settings != nil {
-		req.Settings = wire.FromHubSettings(*settings)
+		req.Settings, req.PlainArchive = wire.FromHubSettings(*settings), settings.PlainArchive
 	}
 	if len(fields) > 0 {
 		req.UpdateMask = &fieldmaskpb.FieldMask{}

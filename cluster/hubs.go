@@ -116,6 +116,9 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		if _, err := settings.With(*settings, fields...); err != nil { // so each field exists
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}
+		if err := n.checkPlainArchive(ctx, name, *settings, fields); err != nil {
+			return err
+		}
 	}
 	return n.changeHub(ctx, name, func(to peer.NodeID, cluster string) error {
 		return n.control.AskToSetHub(ctx, to, cluster, name, settings, fields)
@@ -301,6 +304,24 @@ func (n *Node) openArchive(address string) (archive.Put, error) {
 		return nil, fmt.Errorf("open the archive on node %s: %w", n.cfg.Name, err)
 	}
 	return store.Put, nil
+}
+
+// checkPlainArchive refuses a change that would leave an archive without keys, unless its caller has chosen that.
+func (n *Node) checkPlainArchive(ctx context.Context, name history.TaskHub, next history.HubSettings, fields []history.HubField) error {
+	named := slices.Contains(fields, history.HubArchive) || slices.Contains(fields, history.HubEncryptTo)
+	if next.PlainArchive || !named && (len(fields) > 0 || next.Archive == "") {
+		return nil
+	}
+	_ = n.fetchNewestLayout(ctx) // as for TaskHub
+	before := n.layouts.Hub(name)
+	if named {
+		next, _ = before.With(next, fields...) // the fields are checked
+	}
+	if next.ExposesArchive(before) {
+		return fmt.Errorf("%w: whoever can read an archive without keys sees all inputs and results; "+
+			"give it a public key of age (EncryptTo, or --encrypt-to), or choose that risk (PlainArchive, or --plain)", leader.ErrInvalid)
+	}
+	return nil
 }
 
 // checkArchiveKeys checks [history.HubSettings].EncryptTo.

@@ -22,8 +22,10 @@ type HubSettings struct {
 	// Deleted is set while everything in the task hub is being deleted. Clients can start nothing then.
 	Deleted bool `json:"deleted,omitempty"`
 	// EncryptTo has the public keys of age for which the archive is encrypted, separated by spaces. Empty: it
-	// is plain.
+	// is plain, which needs PlainArchive.
 	EncryptTo string `json:"encryptTo,omitempty"`
+	// PlainArchive allows a change that gives the task hub an archive without keys, or removes them. It is not stored.
+	PlainArchive bool `json:"-"`
 	// KeepExecutions is how many earlier executions an instance keeps when it continues as new, up to
 	// [MaxKeepExecutions]. 0: their histories are deleted, unless they have a [StepToCheck].
 	KeepExecutions int `json:"keepExecutions,omitempty"`
@@ -104,6 +106,11 @@ func (s HubSettings) With(others HubSettings, fields ...HubField) (HubSettings, 
 		row.In(&s).Set(row.In(&others))
 	}
 	return s, nil
+}
+
+// ExposesArchive reports whether a change from other settings begins to write an archive without keys.
+func (s HubSettings) ExposesArchive(before HubSettings) bool {
+	return s.Archive != "" && s.EncryptTo == "" && (before.Archive != s.Archive || before.EncryptTo != "")
 }
 
 // DefaultHubSettings are the settings of task hubs in a new cluster.

@@ -16,6 +16,7 @@ func TestEachHubSettingHasARow(t *testing.T) {
 		for _, f := range reflect.VisibleFields(of) {
 			switch name := prefix + f.Name; {
 			case name == "Deleted" || name == "Canary": // they have calls of their own
+			case name == "PlainArchive": // it belongs to a change
 			case f.Type.Kind() == reflect.Struct:
 				collect(name+".", f.Type)
 			default:

@@ -143,7 +143,7 @@ func TestConversationIsStoredOnce(t *testing.T) {
 		}
 
 		dir := t.TempDir()
-		must(c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: dir}))
+		must(c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: dir, PlainArchive: true}))
 		time.Sleep(5 * time.Minute) // of simulated time, until the retention is over
 		files, err := filepath.Glob(filepath.Join(dir, "*", "*", "*.gz"))
 		must(err)

@@ -444,7 +444,9 @@ type SetTaskHubRequest struct {
 	// settings are the new settings. Not set: from now on, the task hub has those of all others.
 	Settings *TaskHubSettings `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
 	// update_mask names the fields of settings that change. Not set: all of them.
-	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,3,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,3,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// plain_archive allows a change that gives the task hub an archive without keys, or removes them.
+	PlainArchive  bool `protobuf:"varint,4,opt,name=plain_archive,json=plainArchive,proto3" json:"plain_archive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +500,13 @@ func (x *SetTaskHubRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
 		return x.UpdateMask
 	}
 	return nil
+}
+
+func (x *SetTaskHubRequest) GetPlainArchive() bool {
+	if x != nil {
+		return x.PlainArchive
+	}
+	return false
 }
 
 type SetTaskHubResponse struct {
@@ -1110,12 +1119,13 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x03hub\x18\x01 \x01(\v2\x13.reprise.v1.TaskHubR\x03hub\"\x15\n" +
 	"\x13ListTaskHubsRequest\"?\n" +
 	"\x14ListTaskHubsResponse\x12'\n" +
-	"\x04hubs\x18\x01 \x03(\v2\x13.reprise.v1.TaskHubR\x04hubs\"\x9d\x01\n" +
+	"\x04hubs\x18\x01 \x03(\v2\x13.reprise.v1.TaskHubR\x04hubs\"\xc2\x01\n" +
 	"\x11SetTaskHubRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1b.reprise.v1.TaskHubSettingsR\bsettings\x12;\n" +
 	"\vupdate_mask\x18\x03 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
-	"updateMask\"\x14\n" +
+	"updateMask\x12#\n" +
+	"\rplain_archive\x18\x04 \x01(\bR\fplainArchive\"\x14\n" +
 	"\x12SetTaskHubResponse\"*\n" +
 	"\x14DeleteTaskHubRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +

@@ -52,6 +52,7 @@ func (s *hubService) SetTaskHub(ctx context.Context, m *reprisev1.SetTaskHubRequ
 	var settings *history.HubSettings
 	if m.GetSettings() != nil {
 		own := wire.HubSettings(m.GetSettings())
+		own.PlainArchive = m.GetPlainArchive()
 		settings = &own
 	}
 	var fields []history.HubField

@@ -27,7 +27,7 @@ func TestEncryptedArchive(t *testing.T) {
 		a := w.start("a", 1)
 		w.ready()
 		set := func(dir, keys string) error {
-			return w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: dir, EncryptTo: keys})
+			return w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Second}, Archive: dir, EncryptTo: keys, PlainArchive: keys == ""})
 		}
 		for _, wrong := range []string{" ", "age1", key.String()} {
 			if err := set(t.TempDir(), wrong); !errors.Is(err, leader.ErrInvalid) {

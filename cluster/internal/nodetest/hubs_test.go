@@ -139,7 +139,7 @@ func TestRetention(t *testing.T) {
 				t.Fatalf("a new cluster has the settings %+v", keep)
 			}
 			dir := t.TempDir()
-			err := w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: dir})
+			err := w.nodes["a"].SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: dir, PlainArchive: true})
 			if err != nil {
 				t.Fatal(err)
 			}

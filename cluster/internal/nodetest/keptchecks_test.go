@@ -38,7 +38,7 @@ func TestRetentionKeepsStepsToCheck(t *testing.T) {
 			w.options, w.bind = rules.options(), bindBooking
 			w.three()
 			by, dir, order := "a", t.TempDir(), leader.InstanceRef{Hub: "default", ID: "order"}
-			settings := &history.HubSettings{Retain: history.Retention{Terminated: 10 * time.Second}, Archive: dir}
+			settings := &history.HubSettings{Retain: history.Retention{Terminated: 10 * time.Second}, Archive: dir, PlainArchive: true}
 			if err := w.nodes[by].SetTaskHub(t.Context(), "", settings); err != nil {
 				t.Fatal(err)
 			}

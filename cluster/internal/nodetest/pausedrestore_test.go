@@ -69,7 +69,7 @@ func TestPausedRestore(t *testing.T) {
 		old := w.start("a", 1)
 		w.ready()
 		archive := t.TempDir()
-		if err := old.SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: archive}); err != nil {
+		if err := old.SetTaskHub(t.Context(), "", &history.HubSettings{Retain: history.Retention{Completed: time.Minute}, Archive: archive, PlainArchive: true}); err != nil {
 			t.Fatal(err)
 		}
 		w.run(old, old, startOf("chain", "ended", 1))

@@ -27,10 +27,12 @@ func TestRestoreSettings(t *testing.T) {
 		w.run(a, a, startOf("chain", "old", 1))
 		orders := history.HubSettings{
 			Retain: history.Retention{Completed: 30 * 24 * time.Hour, Failed: 90 * 24 * time.Hour}, Archive: "/mnt/archive", Limits: history.HubLimits{OpenInstances: 7},
+			PlainArchive: true,
 		}
 		if err := a.SetTaskHub(t.Context(), "orders", &orders); err != nil {
 			t.Fatal(err)
 		}
+		orders.PlainArchive = false // it is not stored
 		others := history.HubSettings{Retain: history.Retention{Completed: 24 * time.Hour}}
 		if err := w.nodes["b"].SetTaskHub(t.Context(), "", &others); err != nil {
 			t.Fatal(err)

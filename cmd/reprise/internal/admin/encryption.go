@@ -39,7 +39,7 @@ func (change hubChange) chooseKeys(ctx context.Context, c *client.Client, encryp
 		return nil
 	}
 	keys, err := publicKeys(encryptTo)
-	change.settings.EncryptTo = strings.Join(keys, " ")
+	change.settings.EncryptTo, change.settings.PlainArchive = strings.Join(keys, " "), plain
 	switch {
 	case err != nil:
 		return err
