@@ -15,10 +15,10 @@
 //
 // The codec also encrypts the messages, stacks and fields of errors and panics. Their types and codes stay readable, and
 // errors.Is, errors.As and retry policies work as without it. Text that the cluster writes itself says "encrypted" in
-// place of the message, even for a reader with the key. That applies to "reprise why", "reprise now", the plan of a rewind
-// or a fork, the runs of schedules, the outcome that TellEndTo sends, and timelines, except for the newest error of an
-// activity that is still retried. It also applies to the error that a parent gets for a canceled child, but the cause that this error
-// wraps has its text. A run that is parked for a panic shows only the source line, until it fails.
+// place of the message, even for a reader with the key. That applies to the plan of a rewind or a fork, the runs of
+// schedules, the outcome that TellEndTo sends, and timelines, except for the newest error of an activity that is still
+// retried. It also applies to the error that a parent gets for a canceled child, but the cause that this error wraps has
+// its text. A run that is parked for a panic shows only the source line, until it fails.
 //
 // A task hub whose code all encrypts refuses payloads from callers without a key; see docs/develop/encryption.md.
 //
