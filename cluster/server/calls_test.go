@@ -49,6 +49,7 @@ type heldCall struct {
 	ctx    context.Context
 	req    leader.StartRequest
 	answer chan error
+	ended  chan leader.Instance // instead of an answer
 }
 
 func withStream(t *testing.T, test func(*testing.T, streaming)) {
@@ -64,11 +65,13 @@ func withStream(t *testing.T, test func(*testing.T, streaming)) {
 			describe: func() (cluster.Description, error) { return cluster.Description{}, nil },
 			raise:    func(leader.RaiseRequest) error { return nil },
 			execute: func(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
-				call := heldCall{ctx, req, make(chan error)}
+				call := heldCall{ctx, req, make(chan error), make(chan leader.Instance)}
 				s.arrived <- call
 				select {
 				case err := <-call.answer:
 					return leader.Instance{}, err
+				case in := <-call.ended:
+					return in, nil
 				case <-ctx.Done():
 					return leader.Instance{}, ctx.Err()
 				}
@@ -125,7 +128,7 @@ func (s streaming) execute(ctx context.Context, input history.Payload, wantStrea
 	return call, done
 }
 
-func TestStreamedCallKeepsIdentityAndLargeError(t *testing.T) {
+func TestStreamedCallKeepsIdentityAndTheCauseOfALargeError(t *testing.T) {
 	withStream(t, func(t *testing.T, s streaming) {
 		call, done := s.execute(t.Context(), nil, true)
 		call.answer <- leader.ErrNotLeading
@@ -134,8 +137,8 @@ func TestStreamedCallKeepsIdentityAndLargeError(t *testing.T) {
 			t.Errorf("repeated %+v as %+v", call.req, r)
 		}
 		text := strings.Repeat("abcdefg", wire.MaxStreamedBytes)
-		again.answer <- errors.Join(leader.ErrTooLarge, errors.New(text))
-		if err := <-done; !errors.Is(err, client.ErrTooLarge) || !strings.Contains(err.Error(), text) {
+		again.answer <- errors.Join(leader.ErrTooLarge, errors.New(text+" is the cause"))
+		if err := <-done; !errors.Is(err, client.ErrTooLarge) || !strings.Contains(err.Error(), "abcdefg is the cause") {
 			t.Errorf("got %.200v", err)
 		}
 	})
@@ -279,7 +282,7 @@ func TestCancelEndsALargeAnswer(t *testing.T) {
 		send(&reprisev1.StreamedCall{
 			Id: 1, Method: reprisev1.OrchestrationService_ExecuteInstance_FullMethodName, Metadata: []string{"taskhub", "orders"}, Request: request,
 		})
-		(<-s.arrived).answer <- errors.New(strings.Repeat("x", size))
+		(<-s.arrived).ended <- leader.Instance{Output: history.Payload(strings.Repeat("1", size))}
 		synctest.Wait()
 		send(&reprisev1.StreamedCall{Id: 1, Cancel: true})
 		got, last := 0, &reprisev1.StreamedAnswer{More: true}
