@@ -25,15 +25,18 @@ func TestLastResultDoesNotListABackfill(t *testing.T) {
 		reprise.Bind(r, payroll, func(_ *reprise.Orchestration, at int) (int, error) { return at, nil })
 		reprise.Schedule(r, "pay", payroll, 0, reprise.Every(time.Hour), reprise.InputTemplate("{{.Time.Unix}}"))
 		var calls atomic.Int32
+		type counted struct{} // the client also refreshes its routes in the background
 		c := start(t, r).clientWith(t, client.WithDialOptions(grpc.WithChainUnaryInterceptor(
 			func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-				calls.Add(1)
+				if ctx.Value(counted{}) != nil {
+					calls.Add(1)
+				}
 				return next(ctx, method, in, out, conn, opts...)
 			})))
 		callsFor := func(want time.Time) int32 {
 			time.Sleep(10 * time.Second) // simulated: the runs end
 			calls.Store(0)
-			if got, _, err := client.LastResult(ctx, c, "pay", payroll); int64(got) != want.Unix() || err != nil {
+			if got, _, err := client.LastResult(context.WithValue(ctx, counted{}, true), c, "pay", payroll); int64(got) != want.Unix() || err != nil {
 				t.Errorf("the last result is %d (%v), want %d", got, err, want.Unix())
 			}
 			return calls.Load()
@@ -49,7 +52,7 @@ func TestLastResultDoesNotListABackfill(t *testing.T) {
 			}
 			return callsFor(schedule.TimeOf(newest, nil))
 		}
-		if few, many := afterBackfill(35), afterBackfill(70); many > few {
+		if few, many := afterBackfill(35), afterBackfill(70); few == 0 || many > few {
 			t.Errorf("%d calls after 35 runs, and %d after 70", few, many)
 		}
 		if _, err := c.Purge(ctx, newest); err != nil {
