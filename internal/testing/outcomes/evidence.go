@@ -39,8 +39,10 @@ type sight struct {
 	Canceled bool      `json:",omitempty"` // its scope was, at its end
 	Release  release   `json:",omitempty"` // of the code
 
-	// BlockReturned is set for a step that has outlasted the function of a block around it.
+	// BlockReturned is set for a sleep that has outlasted the function of a block around it.
 	BlockReturned time.Time `json:",omitzero"`
+	// Overdue is set for a step that has outlasted such a function by ten minutes.
+	Overdue bool `json:",omitzero"`
 }
 
 // open reports whether the report lacks the outcome of a step of the interpreter.

@@ -112,8 +112,7 @@ func (j judge) owedWork(r run, s Step, saw *sight) {
 	if !j.amidSuccess(r, s) {
 		return
 	}
-	if len(j.requestsOf(r, s)) > 0 && saw.is(canceled) && !s.has(attemptLimits...) &&
-		!tenMinutes.excuses(!saw.BlockReturned.IsZero() && saw.To.Sub(saw.BlockReturned) >= 10*time.Minute) {
+	if len(j.requestsOf(r, s)) > 0 && saw.is(canceled) && !s.has(attemptLimits...) && !tenMinutes.excuses(saw.Overdue) {
 		j.complain(owedIsFinished, "%s had begun, and nothing around it has failed: %s", s.Path, saw.Error)
 	}
 	if s.Do != Handler || j.replies[s.Path] == nil {

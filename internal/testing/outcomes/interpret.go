@@ -47,8 +47,9 @@ type frame struct {
 	*progress
 	saga   *saga
 	block  *openBlock
-	last   receipt  // of the step before
-	racers *[]racer // of the Select that the step is a case of
+	around []*openBlock // all blocks around the step, also those that hold none of its sleeps back
+	last   receipt      // of the step before
+	racers *[]racer     // of the Select that the step is a case of
 }
 
 // progress is what the coroutines of an execution share.
@@ -93,6 +94,7 @@ func (b *openBlock) firstReturn() (first time.Time) {
 func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*reprise.Orchestration) error {
 	return func(o *reprise.Orchestration) error {
 		f.block = &openBlock{outer: f.block}
+		f.around = append(slices.Clip(f.around), f.block)
 		err := body(f, o)
 		f.block.noteReturn(o, err)
 		return err
@@ -103,6 +105,7 @@ func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*rep
 func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
 	f := frame{code: c, progress: &progress{began: door.QuietNow(o), seen: j.Seen}, block: &openBlock{}}
+	f.around = []*openBlock{f.block}
 	c.order(j.Path).noteRules(j.Path, oldruns.HasOldRules(o), f.began)
 	if f.seen == nil {
 		f.seen = report{}
@@ -215,7 +218,7 @@ func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
 	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
-	saw.BlockReturned = f.block.firstReturn()
+	saw.Overdue = slices.ContainsFunc(f.around, func(b *openBlock) bool { return !b.returned.IsZero() && saw.To.Sub(b.returned) >= 10*time.Minute })
 	if saw.end(err); f.trial.canary {
 		saw.Release = f.process.release
 	}
@@ -249,6 +252,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		return f.keep(o, s, f.message)
 	case Sleep:
 		_, err := await(o, f, s, timerByRelease(o, f.process.release))
+		f.seen.of(s.Path).BlockReturned = f.block.firstReturn()
 		return nil, err
 	case Silence:
 		return nil, silence(o)
