@@ -43,7 +43,7 @@ func PrepareRun[In, Out any](ctx context.Context, c *Client, d reprise.Orchestra
 	if err != nil {
 		return Prepared{}, err
 	}
-	return c.pack(ctx, s.call("start"), func() (proto.Message, error) { return s.request(), s.validate() })
+	return c.pack(noteRaw[In](ctx), s.call("start"), func() (proto.Message, error) { return s.request(), s.validate() })
 }
 
 // validate finds now what the cluster would refuse later.
@@ -64,7 +64,7 @@ func PrepareRaise[T any](ctx context.Context, c *Client, id history.InstanceID, 
 	for _, opt := range opts {
 		opt(what.info)
 	}
-	return c.pack(ctx, what, func() (proto.Message, error) {
+	return c.pack(noteRaw[T](ctx), what, func() (proto.Message, error) {
 		return &durabletask.RaiseEventRequest{
 			InstanceId: string(id), Name: e.Name(), Input: wire.FromPayload(payload), RefuseEnded: true, Tags: what.info.MessageTags,
 			ParentTraceContext: wire.FromTrace(what.info.Trace.Clean()),
@@ -84,7 +84,7 @@ func PrepareSignal[State, In, Out any](ctx context.Context, c *Client, e reprise
 	}
 	what := c.sends(e.ID(), "signal", p.Name(), "signal %q to %q")
 	what.info.Trace = wire.Trace(req.GetParentTraceContext())
-	return c.pack(ctx, what, func() (proto.Message, error) {
+	return c.pack(noteRaw[In](ctx), what, func() (proto.Message, error) {
 		req.ParentTraceContext = wire.FromTrace(what.info.Trace.Clean())
 		return req, cmp.Or(history.ValidateEntityID(e.ID()), history.ValidateOperationName(p.Name()))
 	})
@@ -109,6 +109,7 @@ func (c *Client) pack(ctx context.Context, what call, request func() (proto.Mess
 			}
 			dateLimits(m)
 			p.Message, err = proto.Marshal(m)
+			p.Message = appendPurpose(p.Message, c.plainOnPurpose(ctx))
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
@@ -170,7 +171,7 @@ func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
-	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
+	return c.do(notePurpose(ctx, req), what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
 		ctx = metadata.AppendToOutgoingContext(ctx, "reprise-request-id", r.ID, "reprise-request-time", strconv.FormatInt(r.Sent.UnixNano(), 10),
 			"reprise-cluster", r.Cluster)
 		return conn.Invoke(ctx, method, req, reply, opts...)

@@ -33,7 +33,6 @@ import (
 //
 // Interceptors of the client see the operation "start", with the name of the event in [Call].Message.
 func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, e reprise.Event[T], data T, opts ...StartOption) (Handle[Out], error) {
-	ctx = noteRaw[T](ctx)
 	s, err := newSending(c, d, input, "data of event %q", e.Name(), data, opts)
 	if err != nil {
 		return Handle[Out]{}, err
@@ -49,7 +48,6 @@ func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orche
 // refuses the update or fails it. Then the handle is valid beside the error. An update moves on to the next run,
 // too, and the handle then refers to that run.
 func RunAndUpdate[In, Out, U, R any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, u reprise.Update[U, R], in U, opts ...StartOption) (h Handle[Out], out R, err error) {
-	ctx = noteRaw[U](ctx)
 	s, err := newSending(c, d, input, "input of update %q", u.Name(), in, opts)
 	if err != nil {
 		return h, out, err
@@ -86,7 +84,7 @@ func PrepareRunAndRaise[In, Out, T any](ctx context.Context, c *Client, d repris
 	if err != nil {
 		return Prepared{}, err
 	}
-	return c.pack(ctx, s.call(), func() (proto.Message, error) {
+	return c.pack(s.noteRaw(ctx), s.call(), func() (proto.Message, error) {
 		return s.request(), cmp.Or(s.validate(), history.ValidateEventName(e.Name()), history.ValidateMessageTags(s.info.MessageTags))
 	})
 }
@@ -151,7 +149,7 @@ func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, e
 	}
 	s.identifyAs(ctx, kind, s.message, s.data)
 	what := s.call()
-	err = s.client.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+	err = s.client.do(s.noteRaw(ctx), what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		m, err = sendMessage(ctx, conn, s.request(), opts)
 		return err
 	})

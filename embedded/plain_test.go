@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -115,6 +116,60 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 	if err := errors.Join(errOf(client.Run(ctx, keyless, greet, "a")), webhook("/orchestrators/greet", `"a"`)); err != nil {
 		t.Errorf("after the operator has accepted them: %v", err)
 	}
+}
+
+func TestOnlyRawValuesArePlainOnPurpose(t *testing.T) {
+	key, ctx := envelope.NewKey(), t.Context()
+	node := startWith(t, greeter(reprise.WithCodec(codecOf(t, "encrypt "+key))))
+	keyless, decrypts := dial(t, node.APIAddr()), dial(t, node.APIAddr(), client.WithCodec(codecOf(t, "encrypt nothing\ndecrypt "+key)))
+	raw, rawGreet := reprise.Raw(`"a"`), reprise.NewOrchestrator[reprise.Raw, reprise.Raw](greet.Name())
+	rawEvent, event, ping := reprise.NewEvent[reprise.Raw]("e"), reprise.NewEvent[string]("e"), reprise.NewEvent[reprise.None]("e")
+	box := reprise.NewEntity[int]("box")
+	want := func(what string, err error, refused bool) {
+		t.Helper()
+		if isRefusedAsPlain(err) != refused || !refused && err != nil {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	_, err := client.RunAndRaise(ctx, keyless, rawGreet, raw, ping, reprise.None{})
+	want("a raw input and no data", err, false)
+	_, err = client.RunAndRaise(ctx, keyless, rawGreet, raw, event, "a")
+	want("a raw input and other data", err, true)
+	_, err = client.RunAndRaise(ctx, keyless, greet, "a", rawEvent, raw)
+	want("raw data and another input", err, true)
+
+	row := func(p client.Prepared, err error) client.Prepared {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	open, err := client.Run(ctx, node.Client(), greet, "a", client.WithStartAt(time.Now().Add(time.Hour)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, relay := range map[string]*client.Client{"with the key": node.Client(), "without the key": keyless} {
+		for what, c := range map[string]struct {
+			row     client.Prepared
+			refused bool
+		}{
+			"raw start":          {row(client.PrepareRun(ctx, keyless, rawGreet, raw)), false},
+			"raw event":          {row(client.PrepareRaise(ctx, keyless, open.ID(), rawEvent, raw)), false},
+			"raw signal":         {row(client.PrepareSignal(ctx, keyless, box.Key("a"), reprise.NewOperation[reprise.Raw, int](box, "put"), raw)), false},
+			"raw start and data": {row(client.PrepareRunAndRaise(ctx, keyless, rawGreet, raw, rawEvent, raw)), false},
+			"keys that decrypt":  {row(client.PrepareRun(ctx, decrypts, greet, "a")), false},
+			"start":              {row(client.PrepareRun(ctx, keyless, greet, "a")), true},
+			"event":              {row(client.PrepareRaise(ctx, keyless, open.ID(), event, "a")), true},
+			"start and raw data": {row(client.PrepareRunAndRaise(ctx, keyless, greet, "a", rawEvent, raw)), true},
+		} {
+			want(what+", relay "+name, relay.Deliver(ctx, c.row, client.Receipt{ID: what + name, Sent: time.Now()}), c.refused)
+		}
+	}
+
+	old := client.Prepared{Operation: "start", TaskHub: history.DefaultTaskHub, Instance: "old", Message: []byte("\x0a\x03old\x12\x05greet\x22\x05\x0a\x03\"a\"")}
+	want("row of release 0.6, relay without the key", keyless.Deliver(ctx, old, client.Receipt{ID: "a", Sent: time.Now()}), true)
+	want("row of release 0.6, relay with the key", node.Client().Deliver(ctx, old, client.Receipt{ID: "a", Sent: time.Now()}), false)
 }
 
 // The level rises by itself, and no webhook may be refused until somebody notices.
