@@ -244,7 +244,7 @@ func TestActivityTellsItsMessagesApartByTheirBytes(t *testing.T) {
 		r := reprise.NewRegistry(reprise.WithCodec(codec))
 		listener := bindListener(r)
 		sender := bindSender(r, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
-			for _, name := range [][]string{{"ann"}, {"bob", "ann"}}[attempt-1] {
+			for _, name := range [][]string{{"ann", `{"sku1":0}`}, {"bob", "ann", `{"sku2":0}`, `{"sku1":0}`}}[attempt-1] {
 				if err := client.Raise(ctx, c, "listener", reprise.NewEvent[reprise.Raw]("row"), reprise.Raw(name)); err != nil {
 					return "", err
 				}
@@ -256,7 +256,7 @@ func TestActivityTellsItsMessagesApartByTheirBytes(t *testing.T) {
 		wantKinds(t, err, nil)
 		_, err = client.Execute(ctx, c, sender, 0)
 		wantKinds(t, err, nil)
-		if got, err := h.Result(ctx); got != "ann bob" || err != nil {
+		if got, err := h.Result(ctx); got != `ann {"sku1":0} bob {"sku2":0}` || err != nil {
 			t.Errorf("the events were %q, %v", got, err)
 		}
 	})

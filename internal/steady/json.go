@@ -3,6 +3,7 @@ package steady
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -18,7 +19,9 @@ const maxParsedBytes = 256 << 10
 
 // JSON returns the steady form of JSON, or false if text is none. Besides the times, the form lacks what another sender or
 // release may write differently: spaces, the order of fields, and fields with a zero value.
-func JSON(text []byte, now time.Time) (form []byte, ok bool) {
+func JSON(text []byte, now time.Time) (form []byte, ok bool) { return formOf(text, now, false) }
+
+func formOf(text []byte, now time.Time, keepZeros bool) (form []byte, ok bool) {
 	if len(text) == 0 {
 		return nil, true
 	}
@@ -34,12 +37,12 @@ func JSON(text []byte, now time.Time) (form []byte, ok bool) {
 	if d.UseNumber(); d.Decode(&value) != nil {
 		return nil, false
 	}
-	return appendValue(nil, value, now), true
+	return appendValue(nil, value, now, keepZeros), true
 }
 
-// Text returns the steady form of any payload.
+// Text returns the steady form of any payload. Unlike [JSON], it keeps zero values, because a field may be the key of a map.
 func Text(text []byte, now time.Time) []byte {
-	if form, ok := JSON(text, now); ok {
+	if form, ok := formOf(text, now, true); ok {
 		return form
 	}
 	return withoutTimes(text, now)
@@ -53,8 +56,9 @@ func DigestOf(input history.Payload, now time.Time) history.InputDigest {
 	return history.UnknownInput
 }
 
-// appendValue appends nothing for a zero value.
-func appendValue(form []byte, value any, now time.Time) []byte {
+// appendValue appends nothing for a zero value, unless keepZeros is set.
+func appendValue(form []byte, value any, now time.Time, keepZeros bool) []byte {
+	begin := len(form)
 	switch v := value.(type) {
 	case bool:
 		if v {
@@ -70,21 +74,23 @@ func appendValue(form []byte, value any, now time.Time) []byte {
 		if len(v) > 0 {
 			form = append(form, '[')
 			for _, item := range v {
-				form = append(appendValue(form, item, now), ',')
+				form = append(appendValue(form, item, now, keepZeros), ',')
 			}
 			form = append(form, ']')
 		}
 	case map[string]any:
-		begin := len(form)
 		for _, name := range slices.Sorted(maps.Keys(v)) {
 			named := strconv.AppendQuote(append(form, '{'), name)
-			if field := appendValue(named, v[name], now); len(field) > len(named) {
+			if field := appendValue(named, v[name], now, keepZeros); len(field) > len(named) {
 				form = field
 			}
 		}
 		if len(form) > begin {
 			form = append(form, '}')
 		}
+	}
+	if keepZeros && len(form) == begin {
+		return fmt.Appendf(form, "<%T>", value) // each type has one zero value
 	}
 	return form
 }

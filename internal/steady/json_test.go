@@ -39,3 +39,24 @@ func TestWhichInputsDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichMessagesDiffer(t *testing.T) {
+	now, seen := time.Unix(1_800_000_000, 0), map[string]string{}
+	for _, equal := range [][]string{
+		{`{"sku1":0}`, `{ "sku1": 0.0 }`}, {`{"sku2":0}`}, {`{"sku1":0,"sku2":0}`, `{"sku2":0,"sku1":0}`},
+		{`{"sku1":null}`}, {`{"sku1":false}`}, {`{"sku1":""}`}, {`{"sku1":[]}`}, {`{"sku1":{}}`}, {`{"sku1":{"a":{}}}`},
+		{`{}`}, {`0`}, {`null`}, {`[0]`}, {`[null]`},
+		{`{"n":0,"at":"2027-01-05T11:00:00Z"}`, `{"n":0,"at":"2027-01-05T12:00:00Z"}`},
+	} {
+		form := string(Text([]byte(equal[0]), now))
+		if other, ok := seen[form]; ok {
+			t.Errorf("%s counts as a repetition of %s", equal[0], other)
+		}
+		seen[form] = equal[0]
+		for _, text := range equal[1:] {
+			if string(Text([]byte(text), now)) != form {
+				t.Errorf("%s differs from %s", text, equal[0])
+			}
+		}
+	}
+}
