@@ -263,7 +263,12 @@ func (n *Node) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, erro
 	return page, nil
 }
 
-func (n *Node) readHeld(req BackupRead) (BackupPage, error) {
+func (n *Node) readHeld(req BackupRead) (_ BackupPage, err error) {
+	defer func() {
+		if errors.Is(err, ErrCutGone) && n.space.State().Full {
+			err = fmt.Errorf("the disk of node %q is full, so make space there first: %w", n.self, err)
+		}
+	}()
 	s, err := n.held.Get(req.Partition, req.Cut)
 	if err != nil {
 		return BackupPage{}, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -237,7 +238,7 @@ func TestFullDiskEndsBackup(t *testing.T) {
 			t.Errorf("with little space: %v", err)
 		}
 		w.setFree(diskNone, "a")
-		if _, err := w.readCut(n, cut); !errors.Is(err, cluster.ErrCutGone) {
+		if _, err := w.readCut(n, cut); !errors.Is(err, cluster.ErrCutGone) || !strings.Contains(err.Error(), `the disk of node "a" is full`) {
 			t.Errorf("with a full disk: %v", err)
 		}
 	})
