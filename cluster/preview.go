@@ -75,11 +75,22 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	}
 	c = n.atLevel(c)
 	f, err := n.forecast(ctx, req)
-	if err != nil {
+	if c.Action == history.Purge && errors.Is(err, leader.ErrNotFound) { // only the status looks for the mark of the ID
+		if _, missing := n.Status(ctx, leader.StatusRequest{Instance: req.Instance}); missing != nil {
+			err = missing
+		}
+	}
+	retired := c.Action == history.Purge && errors.Is(err, leader.ErrRetired)
+	if err != nil && !retired {
 		return history.Preview{}, err
 	}
 	if n.freezeState().Stage != freeze.Thawed {
 		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
+	}
+	if retired {
+		return history.Preview{Consequences: []string{
+			"Retention has deleted its run. The purge frees its ID, so that a start with this ID runs again.",
+		}}, nil
 	}
 	if c.Action == history.Terminate && c.Recursive {
 		return n.trees.PreviewTerminate(ctx, c, f)

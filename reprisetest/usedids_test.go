@@ -111,6 +111,10 @@ func TestChosenIDOutlivesRetention(t *testing.T) {
 					t.Errorf("about %s: %v", id, err)
 				}
 			}
+			plan, err := c.Preview(ctx, id, client.Change{Action: history.Purge})
+			if errors.Is(err, client.ErrNotFound) == ran || strings.Contains(fmt.Sprint(plan.Consequences), "frees its ID") != ran {
+				t.Errorf("the preview of a purge of %s: %+v, %v", id, plan, err)
+			}
 		}
 		wantKinds(t, settleNow(t, c, 42, client.WithID("o1")), client.ErrAlreadyRan)
 		wantKinds(t, settleNow(t, c, 42, once, client.ReplaceExisting(history.Failed)), client.ErrAlreadyRan)
