@@ -133,7 +133,7 @@ func (w *testCluster) openMailbox(m mailbox, letterBytes int, nodes ...string) l
 // readsAllMail waits for the end of the run. The logs of node a must stay below so many bytes.
 func (w *testCluster) readsAllMail(ref leader.InstanceRef, limit int) {
 	w.t.Helper()
-	for began := time.Now(); ; time.Sleep(mailStep) {
+	for began := time.Now(); ; time.Sleep(mailStep) { // simulated; the logs are measured while the run reads
 		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
 		written := 0
 		for _, g := range w.nodes["a"].groups() {

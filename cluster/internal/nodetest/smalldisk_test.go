@@ -104,7 +104,7 @@ func fillAndPurge(t *testing.T, w *testCluster, pause time.Duration) {
 			} else if err != nil {
 				t.Fatalf("start %d: %v", started, err)
 			}
-			time.Sleep(pause)
+			time.Sleep(pause) // simulated; it sets how fast the disk fills
 		}
 		return n
 	}
