@@ -33,11 +33,10 @@ func (r *Record) AddUntaken(u history.Untaken) {
 	}
 }
 
-// InheritUntaken lets a new run show what the one that it replaces has not taken, if its code may track
-// messages, and what that has inherited.
+// InheritUntaken lets a new run show what the one that it replaces has not taken, and what that has inherited.
 func (r *Record) InheritUntaken(old *Record) {
 	all, more := old.inherited, old.moreInherited
-	if (old.TracksMessages() || old.EditionUnknown) && len(old.Untaken) > 0 {
+	if len(old.Untaken) > 0 {
 		all, more = slices.Concat(all, old.Untaken), more+old.Buffered-int64(len(old.Untaken))+old.DroppedEvents
 	}
 	cut := max(len(all)-history.MaxUntaken, 0)

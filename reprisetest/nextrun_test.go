@@ -315,7 +315,7 @@ func TestUnseenEventStaysUnderOldRules(t *testing.T) {
 		say(t, c, "2", "b")
 		wantTalks(t, c, "1:a", 1, 0)
 		say(t, c, "3", "c")
-		wantTalks(t, c, "1:a 3:c", 0, 0)
+		wantTalks(t, c, "1:a 3:c", 0, 1)
 	})
 }
 

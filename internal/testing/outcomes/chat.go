@@ -265,13 +265,19 @@ func (j judge) chat() {
 	if left := history.CountUntakenEvents(end.Untaken); end.Status.Ended() && end.unread < left {
 		j.complain(messageCountsOnce, "%s has left %d events unread, and %d wait for a person", end.ID, left, end.unread)
 	}
-	shown := j.dropped
+	shown, replaced := j.dropped, 0
 	for _, u := range end.Untaken {
+		if u.Replaced {
+			replaced++
+		}
 		if !u.Update && u.Bytes > 0 {
 			shown++
 		} else if !u.Update && u.Skipped == "" && end.Status == history.Completed && !staysUntaken.excuses(saves) {
 			j.complain(blankIsSkipped, "%s has completed, and not looked at %+v", end.ID, u)
 		}
+	}
+	if j.moved < replaced {
+		j.complain(messageCountsOnce, "the runs that %s has replaced have left %d events unread, and %d wait for a person", end.ID, replaced, j.moved)
 	}
 	if shown < len(missing) || shown > len(missing)+len(unsure) || owed && end.Status == history.Completed {
 		j.complain(messageCountsOnce, "%s is %v with %d untaken or dropped events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)

@@ -41,7 +41,7 @@ type sight struct {
 
 	// BlockReturned is set for a sleep that has outlasted the function of a block around it.
 	BlockReturned time.Time `json:",omitzero"`
-	// Overdue is set for a step that has outlasted such a function by ten minutes.
+	// Overdue is set for a step that has outlasted such a function by ten minutes, with no shield between them.
 	Overdue bool `json:",omitzero"`
 }
 
@@ -130,6 +130,7 @@ type evidence struct {
 	// Only scenes have the rest.
 	sent    []sending
 	dropped int                       // the events for a chat that the task hub lists
+	moved   int                       // those that it lists because their run was replaced; the status has them, too
 	read    [2][]client.Item[receipt] // what each reader of the stream has
 }
 
@@ -245,14 +246,18 @@ func (o *order) countUnread(r *run) error {
 }
 
 func (o *order) countDropped(e *evidence) error {
-	if e.dropped = 0; o.program.Scene != Chat {
+	if e.dropped, e.moved = 0, 0; o.program.Scene != Chat {
 		return nil
 	}
 	for f, err := range o.client.DroppedEvents(o.ctx, e.root) {
 		if err != nil {
 			return err
 		}
-		if f.Entity == e.root && !strings.HasSuffix(f.Failure.Message, "a new run has replaced it") { // the status has these, too
+		switch {
+		case f.Entity != e.root:
+		case strings.HasSuffix(f.Failure.Message, "a new run has replaced it"):
+			e.moved++
+		default:
 			e.dropped++
 		}
 	}
