@@ -422,3 +422,8 @@ func TestStopWaitsForLocalFunctions(t *testing.T) {
 		check(t, Case{With: with, Programs: []Program{{Scene: Payroll, Steps: []Step{slow, pay()}}}})
 	}
 }
+
+// The ten minutes of the orchestrator end before those of the shielded attempt, and must not cancel it.
+func TestShieldedCallOutlastsItsOrchestrator(t *testing.T) {
+	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{pay(Slow), pay(Silent, Shielded)}}}}}})
+}

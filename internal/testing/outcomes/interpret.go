@@ -47,7 +47,7 @@ type frame struct {
 	*progress
 	saga   *saga
 	block  *openBlock
-	around []*openBlock // all blocks around the step, also those that hold none of its sleeps back
+	around []*openBlock // the blocks whose end can cancel the step, also those that hold none of its sleeps back
 	last   receipt      // of the step before
 	racers *[]racer     // of the Select that the step is a case of
 }
@@ -172,7 +172,7 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	}
 	f.seen.of(s.Path).From = o.Now()
 	if s.has(Shielded) {
-		f.block = nil // the blocks around it hold none of its sleeps back
+		f.block, f.around = nil, nil // the blocks around it neither hold its sleeps back nor cancel its calls
 	}
 	if s.has(Within, Scoped, Shielded) {
 		err = inScope(o, s, f.asBlock(func(f frame, o *reprise.Orchestration) (err error) {
