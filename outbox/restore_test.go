@@ -98,6 +98,31 @@ func TestRestoreLosesNoDeliveredRow(t *testing.T) {
 	})
 }
 
+// The service may have acted on the refusal, for example with a refund. So only a person lets the row take effect.
+func TestRefusalOutlastsARestore(t *testing.T) {
+	onDialects(t, func(t *testing.T, dialect Dialect) {
+		s, ctx := newSite(t, dialect), t.Context()
+		s.relay()
+		s.backUp()
+		id, err := Run(ctx, s.box, s.alone(), sentence, ">")
+		s.must(err)
+		s.drained()
+		s.must(s.c.Terminate(ctx, id, nil))
+		_, err = s.c.Wait(ctx, id)
+		s.must(errors.Join(err, Raise(ctx, s.box, s.alone(), id, word, "refused")))
+		s.drained()
+
+		s.restore()
+		s.must(Raise(ctx, s.box, s.alone(), id, word, "new "))
+		s.drained()
+		s.must(s.box.Retry(ctx, s.refused("ended")[0].ID))
+		s.must(Raise(ctx, s.box, s.alone(), id, word, "."))
+		if out, err := client.Attach(s.c, sentence, id).Result(ctx); err != nil || out != ">new refused." {
+			t.Errorf("the run that the restore has revived: %q, %v", out, err)
+		}
+	})
+}
+
 // A cluster that is not from a backup of the old one has no receipts, so each request would take effect a second time.
 func TestUnrelatedClusterGetsNoDeliveredRow(t *testing.T) {
 	onDialects(t, func(t *testing.T, dialect Dialect) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -37,17 +38,44 @@ func (c code) invoices(o *reprise.Orchestration, name string) error {
 // commitInvoices writes the order and its invoices to the outbox.
 func (o *order) commitInvoices(ctx context.Context) error {
 	alone := struct{ outbox.Tx }{o.db} // it commits each row
-	_, err := outbox.Run(ctx, o.box, alone, invoices, o.name, client.WithID(o.currentRoot()))
+	err := untilEncoded(ctx, func() error {
+		_, err := outbox.Run(ctx, o.box, alone, invoices, o.name, client.WithID(o.currentRoot()))
+		return err
+	})
 	for _, s := range o.program.Steps {
 		if o.box.Wake(); err == nil && pause(ctx, lag/3) {
-			err = outbox.Raise(ctx, o.box, alone, o.currentRoot(), invoice, s.Path)
+			err = untilEncoded(ctx, func() error { return outbox.Raise(ctx, o.box, alone, o.currentRoot(), invoice, s.Path) })
+		}
+	}
+	return err
+}
+
+// untilEncoded repeats a call while the caller's own codec fails. Such a call has written no row.
+func untilEncoded(ctx context.Context, call func() error) error {
+	for {
+		if err := call(); !errors.Is(err, errNoKey) || !pause(ctx, lag/3) {
+			return err
+		}
+	}
+}
+
+// retryRefused retries the invoices that the lost cluster has refused because an operator had ended the run. The restore
+// may have undone that end. Any other refusal stays, so that its invoice is missed.
+func (o *order) retryRefused(ctx context.Context) (err error) {
+	for _, row := range o.refused {
+		if row.Instance != o.currentRoot() {
+			continue
+		}
+		o.note("the lost cluster has refused row %d: %s", row.ID, row.Reason)
+		if o.program.has(Cancel, Terminate) && strings.Contains(row.Reason, "has ended") {
+			err = errors.Join(err, o.box.Retry(ctx, row.ID))
 		}
 	}
 	return err
 }
 
 // playInvoices sends all invoices. After the restore, the caller does not know what was lost, and sends the order and
-// all invoices again, the newest first. A caller with an outbox leaves that to its relay.
+// all invoices again, the newest first. A caller with an outbox leaves that to its relay, and looks only at refused rows.
 func (o *order) playInvoices(ctx context.Context, e *evidence) error {
 	byOutbox := o.program.has(ByOutbox)
 	send := func(steps []Step) error {
@@ -77,7 +105,7 @@ func (o *order) playInvoices(ctx context.Context, e *evidence) error {
 				break
 			}
 		}
-		err = cmp.Or(err, ctx.Err())
+		err = cmp.Or(err, ctx.Err(), o.retryRefused(ctx))
 	} else {
 		again := slices.Clone(o.program.Steps)
 		slices.Reverse(again)

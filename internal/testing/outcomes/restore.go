@@ -4,6 +4,7 @@ package outcomes
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -28,6 +29,9 @@ func (r *trial) loseAndRestore() {
 	if err == nil {
 		err = r.replaceCluster(func(to cluster.RestoreConfig) error {
 			_, _, err := backup.Restore(context.Background(), store, report.Backup.ID, to, nil)
+			if err == nil && r.box != nil {
+				r.refused, err = r.box.Refused(r.ctx, 0, math.MaxInt32)
+			}
 			return err
 		})
 	}

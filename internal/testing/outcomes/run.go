@@ -57,6 +57,7 @@ type trial struct {
 
 	beforeRestore sync.WaitGroup // the programs that still send to the first cluster
 	restored      chan struct{}  // is closed when the second one runs
+	refused       []outbox.Row   // by the first one; it is set before that
 }
 
 // Run runs a case in a synctest bubble of its own. Nodes and workers write to log.
