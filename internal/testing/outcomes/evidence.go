@@ -41,7 +41,7 @@ type sight struct {
 
 	// BlockReturned is set for a sleep that has outlasted the function of a block around it.
 	BlockReturned time.Time `json:",omitzero"`
-	// Overdue is set for a step that has outlasted such a function by ten minutes, with no shield between them.
+	// Overdue is set for a step that has outlasted such a function by ten minutes, with no shield between them, or that of its saga.
 	Overdue bool `json:",omitzero"`
 }
 

@@ -427,3 +427,8 @@ func TestStopWaitsForLocalFunctions(t *testing.T) {
 func TestShieldedCallOutlastsItsOrchestrator(t *testing.T) {
 	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{{Do: Handler, Steps: []Step{pay(Slow), pay(Silent, Shielded)}}}}}})
 }
+
+// The saga waits for its step before the orchestrator returns.
+func TestSilentStepOutlastsItsSaga(t *testing.T) {
+	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{block(Hasty, step(Charge, Unavailable, Silent), step(Check))}}}})
+}

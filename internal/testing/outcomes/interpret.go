@@ -66,9 +66,10 @@ type saga struct {
 	path   string
 	paths  []string
 	failed bool
+	block  openBlock // its end can cancel only its own steps, but also shielded ones
 }
 
-// openBlock is an execution or a scope.
+// openBlock is an execution, a scope or a saga.
 type openBlock struct {
 	outer    *openBlock // nil if it goes on as usual while the blocks around it finish
 	returned time.Time  // when its function has succeeded
@@ -139,6 +140,7 @@ func (f frame) inSaga(o *reprise.Orchestration, path string, body func(frame) ([
 		if kept, err = body(f); err != nil && !reprise.IsContinueAsNew(err) {
 			end = door.QuietNow(o)
 		}
+		f.saga.block.noteReturn(o, err)
 	}()
 	if f.saga.failed = err != nil && !reprise.IsContinueAsNew(err); f.saga.failed {
 		_, named := errors.AsType[*reprise.CompensationError](err)
@@ -218,7 +220,8 @@ func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
 	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
-	saw.Overdue = slices.ContainsFunc(f.around, func(b *openBlock) bool { return !b.returned.IsZero() && saw.To.Sub(b.returned) >= 10*time.Minute })
+	overdue := func(b *openBlock) bool { return !b.returned.IsZero() && saw.To.Sub(b.returned) >= 10*time.Minute }
+	saw.Overdue = slices.ContainsFunc(f.around, overdue) || saw.Saga != "" && overdue(&f.saga.block)
 	if saw.end(err); f.trial.canary {
 		saw.Release = f.process.release
 	}
