@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -130,8 +131,8 @@ type future struct {
 	born     moment
 	by       *branch // which has made it
 	done     bool
-	position int // the [engine.Handle.Position] of its outcome
-	order    int // its number in the order in which futures were done
+	position int // the [engine.Handle.Position] of its outcome, or the rank of its message
+	order    int // its number in the order in which futures were done; messages come first
 	result   history.Payload
 	err      error
 	value    *engine.Update // the update, if the future waits for one
@@ -236,7 +237,7 @@ func (f *future) settle(result history.Payload, err error) {
 	f.done, f.order, f.result, f.err = true, f.o.settled, result, f.o.stepError(err, f.cleanup && !f.aborted)
 	f.cancel, f.askToEnd, f.call = nil, nil, nil
 	if f.position = f.o.h.Position(); f.message != nil && err == nil {
-		f.position, f.order = f.arrival.Position(), 0
+		f.position, f.order = f.arrival.Rank(), math.MinInt+f.arrival.Position()
 	}
 	if f.arrival == nil || err != nil {
 		f.o.scope.remove(f)

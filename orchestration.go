@@ -229,12 +229,13 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 	b := o.branch()
 	b.watched = nextMoment()
 	var asked []*future
+	scope := o.here().scope
 	defer func() { stopListening(asked...) }()
 	err := o.waitUntil(seeksWork, func() (done bool) { // another coroutine may call it
 		b.condition = &asked
 		defer func() { b.condition = nil }()
 		o.h.AsBranch(b, func() { done = ready() })
-		return done
+		return done && (scope.err != nil || !o.missesOvertaken(asked))
 	})
 	if err == nil && !o.hasOldRules() { // a future that was canceled is done, too
 		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.canceled != error(ErrCanceled) }); i >= 0 {

@@ -120,7 +120,7 @@ func (f *future) tryTake() bool {
 	for {
 		switch {
 		case f.done:
-		case f.data && asked == nil && f.message.looksUntil == h.Waits():
+		case f.data && asked == nil && (f.message.looksUntil == h.Waits() || h.IsOvertaken(f.arrival)):
 			h.Poll(f.arrival)
 		default:
 			h.Deliver(f.arrival)
@@ -157,6 +157,9 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			if winner, err = rank(futures, messages != nil && stop != nil); winner < 0 && err == nil && stop != nil {
 				err = stop
 			}
+			if stop == nil && (winner < 0 || futures[winner].message == nil) && o.missesOvertaken(messages) {
+				return false
+			}
 			if winner >= 0 && stop == nil && o.scope.expiredBefore(futures[winner]) {
 				winner = -1 // the timer of that scope is about to cancel it
 			}
@@ -165,8 +168,8 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 		if winner < 0 {
 			return winner, o.refuse(err, at)
 		}
-		if f := futures[winner]; f.message != nil && !f.seen && f.position != yieldedAt {
-			yieldedAt = f.position
+		if f := futures[winner]; f.message != nil && !f.seen && f.arrival.Position() != yieldedAt {
+			yieldedAt = f.arrival.Position()
 			o.h.YieldToOlder(f.arrival)
 		} else if f.take() {
 			f.see()
@@ -176,6 +179,12 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			return winner, nil
 		}
 	}
+}
+
+// missesOvertaken reports whether one of the futures is about to get an event that has come before an outcome. A wait that
+// compares them must not end before that.
+func (o *Orchestration) missesOvertaken(futures []*future) bool {
+	return o.h.MayWait() && slices.ContainsFunc(futures, func(f *future) bool { return !f.done && o.h.IsOvertaken(f.arrival) })
 }
 
 // onePerName returns the first future for each message. Only that can win.

@@ -16,6 +16,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 	x.noteRewoundTimes(arrived)
 	x.noteSeeds(arrived)
 	x.keepLists(arrived)
+	eventsGone := x.noteOvertaken(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
 	defer x.countRecordedStarts(x.position)
@@ -33,7 +34,8 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 		x.work++
 		x.handed = handed{}
 		x.apply(e)
-		if x.next != nil && len(x.settled) > 0 && !x.pause.active {
+		wakes := len(x.settled) > 0 || eventsGone && e.Body.Kind() == history.KindExecutionRewound
+		if x.next != nil && wakes && !x.pause.active {
 			x.resume()
 		}
 	}

@@ -14,6 +14,7 @@ type arrivedEvent struct {
 	at     time.Time
 	number int
 	place  int
+	rank   int // see [Promise.Rank]
 	start  int
 }
 
@@ -66,9 +67,10 @@ func (h *Handle) Receive(name string, settled func(*Promise)) *Promise {
 
 // raise handles an external event that arrived.
 func (x *Execution) raise(b *history.EventRaised, at time.Time, startBytes int) {
-	e := arrivedEvent{b, at, x.events.total, x.position, startBytes}
+	name := history.EventName(b.Name)
+	e := arrivedEvent{b, at, x.events.total, x.position, x.overtaken.rank(name, x.position), startBytes}
 	x.events.total++
-	x.deliver(x.events.queue(history.EventName(b.Name)), e)
+	x.deliver(x.events.queue(name), e)
 }
 
 // noteTraced records that the code is about to see the event of a promise, if the event

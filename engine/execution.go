@@ -97,7 +97,8 @@ type Execution struct {
 	// waits counts how often [Handle.Wait] could not return.
 	waits int
 	// events has the external events and the waits for them.
-	events arrivals
+	events    arrivals
+	overtaken overtaken
 	// codec has the errors of the codec.
 	codec codecs.Log
 	// skips has the events and updates that waits have skipped.

@@ -50,7 +50,7 @@ func (h *Handle) HasWaiting(name string, update bool) bool {
 	if update {
 		q = h.x.updates.arrivals.queues[name]
 	}
-	return q != nil && len(q.arrived) > 0
+	return q != nil && len(q.arrived) > 0 || !update && len(h.x.overtaken[history.EventName(name)]) > 0
 }
 
 // YieldToOlder lets other coroutines take the messages that have arrived before that of the promise.

@@ -103,6 +103,9 @@ type Note struct {
 	ReadOnly bool
 	// Ancestors is set on the message with the start of a grandchild: some orchestrations above its parent.
 	Ancestors []InstanceID
+	// Overtaken is set on an [OrchestratorStarted] whose one outcome has come after events that are still in the inbox. In the
+	// episode of a rewind, it counts all stored events instead.
+	Overtaken []EventCount
 
 	// The other fields are for [ExecutionRewound].
 
@@ -275,7 +278,8 @@ func (n Note) Extra() []byte {
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
 		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil, n.Timeout != 0, len(n.Releases) > 0, n.Moved, n.Home != "",
 		n.Refuses, len(n.RefusedUpdates) > 0, len(n.Published) > 0, n.Returned > 0, n.Again, n.Unlisted, n.Overdue > 0, n.Overrun, n.Changed,
-		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0))
+		n.Generated, n.Key != "", len(n.LostKeys) > 0, n.MoreLostKeys, n.FromOutside, n.Once, n.Run != 0, n.ReadOnly, len(n.Ancestors) > 0,
+		len(n.Overtaken) > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -328,6 +332,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.Run)
 	c.Bool(&n.ReadOnly)
 	pack.Texts(c, &n.Ancestors)
+	list(c, &n.Overtaken)
 }
 
 // bodyField stores a body that may be nil.

@@ -134,6 +134,18 @@ func (l *LeftEvents) fields(c *pack.Codec) {
 	list(c, &l.Oldest)
 }
 
+// EventCount counts the external events with one [EventName].
+type EventCount struct {
+	Name  string
+	Count int
+}
+
+func (e *EventCount) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &e.Name)
+	pack.Number(c, &e.Count)
+}
+
 // EventNumber counts the external events that arrived at an execution, from 0.
 type EventNumber int
 

@@ -198,6 +198,8 @@ type Record struct {
 	// restartedFrom and unreadSums tell which message IDs count no more; see undelivered.go.
 	restartedFrom time.Time
 	unreadSums    []byte
+	// RanksOvertaken is set after a continue-as-new if all code that can replay the history knows [history.Note].Overtaken.
+	RanksOvertaken bool
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no rewind, or only one without a guard
@@ -223,7 +225,7 @@ func (r *Record) Encode() []byte {
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
 			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0,
 			r.Chosen, len(r.Input) > 0, r.ParentRun != 0,
-			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), !r.restartedFrom.IsZero(), len(r.unreadSums) > 0))
+			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), !r.restartedFrom.IsZero(), len(r.unreadSums) > 0, r.RanksOvertaken))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -358,6 +360,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Time(&r.FirstCreated)
 	c.Time(&r.restartedFrom)
 	pack.Binary(c, &r.unreadSums)
+	c.Bool(&r.RanksOvertaken)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.

@@ -49,6 +49,8 @@ type Turn struct {
 	NotesQuiet bool
 	// Secret is that of the cluster, for the seed of the next execution.
 	Secret history.Secret
+	// Overtaken is the [history.Note].Overtaken that the episode has got.
+	Overtaken []history.EventCount
 
 	choices     *history.Guard     // set if an operator has decided since the last turn
 	items       []history.ItemSpan // see [history.Note].Published
@@ -199,6 +201,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		}
 	}
 	r.Edition = r.editionWith(t.Episode.Decided)
+	if d := t.Episode.Decided; len(d) > 0 && d[0].ID == 0 && !r.InFirstExecution() {
+		r.RanksOvertaken = !d[0].Seed().IsZero() // older code gets no history whose record of the rules has a seed
+	}
 	r.Episodes++
 	r.Events += int64(len(events))
 	if !t.ByServer {
@@ -236,8 +241,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil {
-		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items}.Extra()
+	if t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil || t.items != nil || t.Overtaken != nil {
+		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices, Published: t.items, Overtaken: t.Overtaken}.Extra()
 	}
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

@@ -68,6 +68,8 @@ type job struct {
 
 	countedAs string // in slowNames; set if it is slow
 
+	overtaken []history.EventCount // that of the note with which the episode begins
+
 	asked   contract.AskedRelease
 	lostEnd bool          // see [EpisodeRequest].LostEnd
 	early   *earlyEpisode // has come with one of its messages
@@ -171,8 +173,16 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 
 // start starts an episode with the messages of an instance.
 func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
+	if in.overtakesUnstored() {
+		if err := ep.instances.store(in); err != nil {
+			return err
+		}
+	}
 	n, note := in.nextMessages(ep.now)
-	j := &job{line: line, messages: slices.Clone(in.messages[:n])}
+	if in.record.RanksOvertaken && slices.ContainsFunc(in.messages[:n], (*message).isRewind) {
+		note.Overtaken = in.storedEvents()
+	}
+	j := &job{line: line, messages: slices.Clone(in.messages[:n]), overtaken: note.Overtaken}
 	if admitted, err := ep.memoryLines.admit(in, j, 0); err != nil {
 		return err
 	} else if !admitted {
@@ -197,7 +207,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 			note.Returned++
 		}
 	}
-	if note.MoreEvents || note.Returned > 0 {
+	if note.MoreEvents || note.Returned > 0 || note.Overtaken != nil {
 		arrived[0].Extra = note.Extra()
 	}
 	ep.requested++
@@ -519,7 +529,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 			return err
 		}
 		before := ep.state.open.size()
-		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode, NotesQuiet: j.lostEnd}, j.messages); err != nil {
+		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode, NotesQuiet: j.lostEnd, Overtaken: j.overtaken}, j.messages); err != nil {
 			return err
 		}
 		ep.forgetOldOutcomes(in, j)

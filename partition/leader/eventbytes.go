@@ -54,7 +54,7 @@ func (l *Limits) excused(r *partition.Record, m history.Untaken) (count, bytes i
 // unexcused returns how much of what is untaken in the history counts. It may be negative, because deferred events are
 // excused like those in the history.
 func unexcused(r *partition.Record, buffered, excused int64) int64 {
-	if defersEvents(r, 0) {
+	if defersEvents(r) {
 		return buffered - excused
 	}
 	return max(buffered-excused, 0)
@@ -89,7 +89,7 @@ func (is *instances) refuseMessage(in *loadedInstance, m history.Untaken) error 
 // counts only while no turn takes it; otherwise the code may be about to receive them.
 func (is *instances) isFlooded(in *loadedInstance) (bool, error) {
 	room := int64(is.cfg.Limits.FullBytes) - in.buffered()
-	if room <= 0 || !in.record.IsHeld() && !in.record.StartArmed && !defersEvents(in.record, 0) {
+	if room <= 0 || !in.record.IsHeld() && !in.record.StartArmed && !defersEvents(in.record) {
 		return room <= 0, nil
 	}
 	return is.inboxExceeds(in, room-1, 0)

@@ -27,6 +27,8 @@ type message struct {
 	passed bool
 	// yields is set for an event of an orchestration that came while [loadedInstance.starves].
 	yields bool
+	// overtaken counts the deferred events before which an outcome was moved.
+	overtaken []history.EventCount
 	// early is the episode that the Go worker of a result has run behind it. sentBy is the process that still has the result.
 	early  *earlyEpisode
 	sentBy string

@@ -175,10 +175,10 @@ func (m *message) isTimer() bool { return m.Event.Body.Kind() == history.KindTim
 // events, it first moves these to the front.
 func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note) {
 	if in.record.Look == "" || !in.paused() {
-		if in.overtakeDeferred() {
+		if note.Overtaken = in.overtakeDeferred(); note.Overtaken != nil {
 			return 1, note
 		}
-		n = in.limitMessages(portion(in.withinReach()))
+		n = in.limitMessages(portion(in.withinReach(in.messages)))
 		if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
 			n = max(i, 1)
 		}
@@ -208,6 +208,6 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note)
 		return 1, note
 	}
 	in.emptyLooks = 0
-	n = in.limitMessages(portion(found))
+	n = in.limitMessages(portion(in.withinReach(found)))
 	return 1 + n, history.Note{MoreEvents: n < len(found) || more}
 }

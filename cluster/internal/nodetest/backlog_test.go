@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,13 +33,17 @@ type mailbox struct {
 	Prepare    bool   // each execution begins with an activity
 	Each       bool   // it continues as new after each letter, and not when the history is long
 	Polls      bool
-	FailsAt    int // the letter whose step fails once
+	Deadline   bool   // each execution races its letters against a timer
+	Listens    bool   // a coroutine waits for the event "stop"
+	FailsAt    int    // the letter whose step fails once
+	Race       string // what its second execution does instead; see [mailbox.race]
 }
 
 var (
 	readMail  = reprise.NewOrchestrator[mailbox, int]("read-mail")
 	mailEvent = reprise.NewEvent[letter]("letter")
 	mailOpen  = reprise.NewEvent[letter]("open")
+	mailStop  = reprise.NewEvent[letter]("stop")
 	mailRead  = reprise.NewQuery[reprise.None, int]("read")
 	fileMail  = reprise.NewActivity[int, int]("file-mail")
 )
@@ -59,9 +64,17 @@ func bindMail(r *reprise.Registry, _ string) {
 	})
 	reprise.Bind(r, readMail, func(o *reprise.Orchestration, m mailbox) (_ int, err error) {
 		mailRead.Handle(o, func(reprise.None) (int, error) { return m.Read, nil })
+		if m.Open && m.Race != "" {
+			return 0, m.race(o)
+		}
 		if !m.Open {
 			_, err = mailOpen.Await(o)
-			m.Open = true
+			if m.Open = true; m.Race != "" {
+				return 0, readMail.ContinueAsNew(o, m)
+			}
+		}
+		if m.Listens {
+			o.Go(func(o *reprise.Orchestration) { _, _ = mailStop.Await(o) }) // it ends with the execution
 		}
 		if m.Prepare && err == nil {
 			_, err = fileMail.Call(o, 0)
@@ -80,11 +93,21 @@ func bindMail(r *reprise.Registry, _ string) {
 
 func (m *mailbox) readOne(o *reprise.Orchestration) (err error) {
 	var l letter
-	if m.Polls {
+	switch {
+	case m.Polls:
 		l, _, err = mailEvent.TryReceive(o)
-	} else {
+	case m.Deadline:
+		next := mailEvent.Receive(o)
+		if _, err = reprise.First(o, next, o.Timer(time.Hour)); err == nil {
+			l, err = next.Await(o)
+		}
+	default:
 		l, err = mailEvent.Await(o)
 	}
+	return m.file(o, l, err)
+}
+
+func (m *mailbox) file(o *reprise.Orchestration, l letter, err error) error {
 	if m.Read++; err != nil || l.Number != m.Read {
 		return errors.Join(err, fmt.Errorf("got letter %d, want %d", l.Number, m.Read))
 	}
@@ -105,6 +128,49 @@ func (m *mailbox) readOne(o *reprise.Orchestration) (err error) {
 	return err
 }
 
+// race lets a step finish, and then compares that with the letters and the "stop" behind them. These have all come earlier.
+func (m *mailbox) race(o *reprise.Orchestration) error {
+	stop, deadline := mailStop.Receive(o), o.Timer(mailStep/2)
+	if m.Race != "First" {
+		if _, err := deadline.Await(o); err != nil {
+			return err
+		}
+	}
+	if m.Race == "Done" {
+		if !stop.Done() {
+			return errors.New("stop has not come")
+		}
+		return nil
+	}
+	for {
+		var first int
+		var err error
+		next := mailEvent.Receive(o)
+		if m.Race == "WaitUntil" {
+			err = o.WaitUntil(func() bool {
+				first = slices.Index([]bool{next.Done(), m.Read == m.Want && stop.Done(), deadline.Done()}, true)
+				return first >= 0
+			})
+		} else {
+			first, err = reprise.First(o, deadline, stop, next)
+			first = 2 - first
+		}
+		switch {
+		case err != nil || first == 1 && m.Read == m.Want:
+			return err
+		case first != 0:
+			return fmt.Errorf("future %d has won after %d letters", first, m.Read)
+		}
+		if m.Step = ""; m.Read < 3 { // then it reads faster than it gets letters
+			m.Step = "call"
+		}
+		l, err := next.Await(o)
+		if err = m.file(o, l, err); err != nil {
+			return err
+		}
+	}
+}
+
 // openMailbox starts the nodes and a run, sends it all its letters, and lets it begin.
 func (w *testCluster) openMailbox(m mailbox, letterBytes int, nodes ...string) leader.InstanceRef {
 	w.bind = bindMail
@@ -116,11 +182,15 @@ func (w *testCluster) openMailbox(m mailbox, letterBytes int, nodes ...string) l
 	}
 	w.ready()
 	ref, random := w.launch(w.nodes["a"], startOf(readMail.Name(), "mailbox", m)), rand.NewChaCha8([32]byte{})
-	for n := 1; n <= m.Want+1; n++ {
-		l, name := letter{n, make([]byte, letterBytes*3/4)}, mailEvent.Name()
-		_, _ = random.Read(l.Text) // never fails
-		if n > m.Want {
-			l, name = letter{}, mailOpen.Name()
+	names := slices.Repeat([]string{mailEvent.Name()}, m.Want)
+	if m.Race != "" {
+		names = append(names, mailStop.Name())
+	}
+	for n, name := range append(names, mailOpen.Name()) {
+		var l letter
+		if n < m.Want {
+			l = letter{n + 1, make([]byte, letterBytes*3/4)}
+			_, _ = random.Read(l.Text) // never fails
 		}
 		req := leader.RaiseRequest{Instance: ref, Name: name, Data: route.MustJSON(l), Identity: leader.RequestIdentity{ID: fmt.Sprint(n), Sent: time.Now()}}
 		if err := w.nodes["a"].Raise(w.within(time.Minute), req); err != nil {
@@ -167,6 +237,10 @@ func TestBacklogIsWrittenAFewTimes(t *testing.T) {
 		"one each, with a sleep":   {mailbox{Want: 200, Each: true, Step: "sleep"}, small},
 		"one each, by TryReceive":  {mailbox{Want: 200, Each: true, Step: "call", Polls: true}, small},
 		"one large each, and call": {mailbox{Want: 40, Each: true, Step: "call"}, large},
+		"one each, parallel steps": {mailbox{Want: 200, Each: true, Step: "two calls"}, small},
+		"one each, and a deadline": {mailbox{Want: 200, Each: true, Step: "sleep", Deadline: true}, small},
+		"one each, and a stop":     {mailbox{Want: 200, Each: true, Step: "call", Listens: true}, small},
+		"one large each, and all":  {mailbox{Want: 40, Each: true, Step: "two calls", Deadline: true, Listens: true}, large},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
@@ -174,6 +248,54 @@ func TestBacklogIsWrittenAFewTimes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An outcome gets its turn before the events in the inbox, but the code sees them in the order in which they have come.
+func TestBacklogKeepsItsPlaceInRaces(t *testing.T) {
+	for _, race := range []string{"First", "First after Await", "WaitUntil", "Done"} {
+		t.Run(race, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.readsAllMail(w.openMailbox(mailbox{Want: 100, Race: race}, 500, "a"), 2<<20)
+			})
+		})
+	}
+}
+
+// A deadline has overtaken the backlog. After a rewind the letters still come first.
+func TestOvertakenEventsAfterARewind(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		ref := w.openMailbox(mailbox{Want: 100, Race: "First", FailsAt: 3}, 500, "a")
+		n := w.nodes["a"]
+		if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
+			t.Fatalf("the run is %v: %v", in.Status, err)
+		}
+		if err := n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: leader.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
+			t.Fatal(err)
+		}
+		w.readsAllMail(ref, 2<<20)
+	})
+}
+
+// A fork lacks the events that were in the inbox, and must not wait for them.
+func TestForkWaitsForNoOvertakenEvent(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		ref := w.openMailbox(mailbox{Want: 100, Race: "First"}, 500, "a")
+		n := w.nodes["a"]
+		w.readsAllMail(ref, 2<<20)
+		for event := int64(24); event < 50; event++ { // at some of these, the code waits for the next letter
+			fork := leader.InstanceRef{Hub: ref.Hub, ID: history.InstanceID(fmt.Sprint("fork-", event))}
+			_, err := n.Fork(w.within(time.Minute), cluster.ForkRequest{
+				Instance: ref, Undone: allowRepeats, Event: event, As: fork.ID, Execution: history.ExecutionID(fmt.Sprintf("%032x", event)),
+				Identity: leader.RequestIdentity{ID: string(fork.ID), Sent: time.Now()},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: fork, Ended: true}); err != nil || !in.Status.Ended() {
+				t.Fatalf("the fork at event %d is %v: %v", event, in.Status, err)
+			}
+		}
+	})
 }
 
 // A run fails while most of its backlog is in the inbox. Its rewind gets all of it.
