@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -59,7 +58,7 @@ func untilEncoded(ctx context.Context, call func() error) error {
 	}
 }
 
-// retryRefused retries the invoices that the lost cluster has refused because an operator had ended the run. The restore
+// retryRefused retries the invoices that the lost cluster has refused, if an operator ends the run. The restore
 // may have undone that end. Any other refusal stays, so that its invoice is missed.
 func (o *order) retryRefused(ctx context.Context) (err error) {
 	for _, row := range o.refused {
@@ -67,7 +66,7 @@ func (o *order) retryRefused(ctx context.Context) (err error) {
 			continue
 		}
 		o.note("the lost cluster has refused row %d: %s", row.ID, row.Reason)
-		if o.program.has(Cancel, Terminate) && strings.Contains(row.Reason, "has ended") {
+		if o.program.has(Cancel, Terminate) && row.Name == invoice.Name() {
 			err = errors.Join(err, o.box.Retry(ctx, row.ID))
 		}
 	}
