@@ -20,7 +20,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
-	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -33,6 +32,7 @@ type code struct {
 	activities *executor.Activities
 	entities   *executor.Entities
 	registry   *reprise.Registry
+	build      string                            // [Config].Program, or else a hash of the executable
 	guard      *crashes.Guard                    // nil until the data directory is open
 	program    string                            // as the guard knows it
 	entityCode string                            // see [local.NodeInfo]
@@ -43,18 +43,18 @@ type code struct {
 	yielded    sync.Map                          // of history.Work without a version; see [Node.yieldSamples]
 }
 
-func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code {
-	options := executor.Options{Node: cfg.Name, Release: programOf(cfg), Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions, Memory: budget, Dev: new(atomic.Bool)}
-	options.Dev.Store(cfg.Dev)
+// newCode returns the code of a registry. options.Release identifies the program.
+func newCode(registry *reprise.Registry, options executor.Options) *code {
 	c := &code{
 		Orchestrators: executor.NewOrchestrators(registry, options),
 		activities:    executor.NewActivities(registry, options),
 		entities:      executor.NewEntities(registry, options),
 		registry:      registry,
+		build:         options.Release,
 	}
 	c.reasons.Store(&map[string]string{})
 	c.shapes, c.inputs = registry.EntityShapes(), registry.Inputs()
-	c.entityCode = local.CodeID(programOf(cfg), xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
+	c.entityCode = local.CodeID(c.build, xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
 	return c
 }
 
@@ -231,7 +231,7 @@ func (n *Node) programs(name string) (all []string) {
 		name, bound, binding = entity, n.code.Entities(), n.bindingEntity
 	}
 	if slices.Contains(bound, name) {
-		all = append(all, local.CodeID(programOf(n.cfg), n.code.hash()))
+		all = append(all, local.CodeID(n.code.build, n.code.hash()))
 	}
 	for _, node := range binding(name) {
 		if p := n.members.CodeOf(node); !slices.Contains(all, p) {
@@ -265,7 +265,7 @@ func (n *Node) newCalls() *calls.Router {
 func (n *Node) hostsOfCalls() (all []calls.Host) {
 	nodes, own := n.members.Infos(), ownNames()
 	nodes[n.self] = local.NodeInfo{
-		Labels: n.cfg.Labels, Program: programOf(n.cfg), EntityCode: n.code.entityCode, Inputs: n.code.inputs,
+		Labels: n.cfg.Labels, Program: n.code.build, EntityCode: n.code.entityCode, Inputs: n.code.inputs,
 		Entities: n.code.Entities(), Activities: n.code.Activities(), Orchestrations: n.code.Orchestrations(), WithheldNames: slices.Collect(maps.Keys(n.code.withheld())),
 	}
 	withWithheld := func(names, withheld []string) []string {

@@ -17,7 +17,7 @@ import (
 
 // declareSchedules declares the queues and schedules of the program, until the node stops.
 func (n *Node) declareSchedules(ctx context.Context) {
-	hub, release := n.cfg.TaskHub, releaseOfProgram(programOf(n.cfg))
+	hub, release := n.cfg.TaskHub, releaseOfProgram(n.code.build)
 	declared.New(declared.Hub{
 		Release: release,
 		Get: func(ctx context.Context, name string) (schedule.View, bool, error) {
@@ -116,13 +116,13 @@ func (n *Node) goneReleases(hub history.TaskHub, all []string) []string {
 
 // mayRun reports whether a node or a Go worker of a task hub has a release, or whether that is not known yet.
 func (n *Node) mayRun(hub history.TaskHub, release string) bool {
-	return !n.members.AllInformed() || releaseOfProgram(programOf(n.cfg)) == release || slices.Contains(n.connectedReleases(hub), release) ||
+	return !n.members.AllInformed() || releaseOfProgram(n.code.build) == release || slices.Contains(n.connectedReleases(hub), release) ||
 		slices.ContainsFunc(n.members.Others(), func(m Member) bool { return releaseOfProgram(n.members.ProgramOf(m.Name)) == release })
 }
 
 // differingSchedules returns the schedules of a task hub that do not do what their code declares.
 func (n *Node) differingSchedules(ctx context.Context, hub history.TaskHub) ([]history.Trouble, error) {
-	return n.diagnosis.schedules.Troubles(hub, func(cursor string) (map[history.InstanceID]history.Payload, string, error) {
+	return n.differing.Troubles(hub, func(cursor string) (map[history.InstanceID]history.Payload, string, error) {
 		list, err := n.Entities(ctx, EntitiesQuery{Hub: hub, Prefix: schedule.EntityID(""), State: true, Limit: maxEntitiesPage, Token: cursor})
 		states := make(map[history.InstanceID]history.Payload)
 		for _, e := range list.Entities {

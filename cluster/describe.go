@@ -149,7 +149,7 @@ func (n *Node) describeWithInfo(ctx context.Context) (Description, map[peer.Node
 	d.Freezing, d.Frozen = l.Freeze.Stage.Freezing(), l.Freeze.Stage == freeze.Frozen
 	for _, node := range l.Nodes {
 		described := describeNode(node, members, told[node.Name])
-		described.Zone = n.zoneOf(l, node.Name)
+		described.Zone = n.members.ZoneOf(l, node.Name)
 		if told[node.Name] == nil {
 			described.Problems = unopenedProblems(node.Name, told)
 		}

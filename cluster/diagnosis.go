@@ -13,7 +13,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/schedules"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -48,8 +47,6 @@ type diagnosis struct {
 	// askAll asks all nodes about themselves, and describe describes the cluster.
 	askAll   func(context.Context) map[peer.NodeID]*local.NodeInfo
 	describe func(context.Context) (Description, error)
-	// schedules finds those that differ from their code, for an overview.
-	schedules schedules.Differing
 
 	mu        sync.Mutex // guards unsettled
 	unsettled error      // of the last try to belong to a cluster

@@ -38,7 +38,7 @@ func (n *Node) drainedCode(work history.Work) (nodes []string) {
 		codes[node] = n.members.CodeOf(node)
 	}
 	if slices.Contains(bound, work.Name) {
-		codes[n.self] = local.CodeID(programOf(n.cfg), n.code.hash())
+		codes[n.self] = local.CodeID(n.code.build, n.code.hash())
 	}
 	available := make(map[string]bool)
 	for node, code := range codes {

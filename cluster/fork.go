@@ -92,7 +92,7 @@ func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Prev
 		p.Refusal = preview.Sentences(err.Error())
 	case err != nil:
 		return history.Preview{}, err
-	case n.freezeState().Stage != freeze.Thawed:
+	case n.layouts.Freeze().Stage != freeze.Thawed:
 		p.Refusal = preview.Sentences(leader.ErrFrozen.Error())
 	default:
 		p.Consequences = []string{

@@ -93,11 +93,3 @@ func (n *Node) setFreeze(ctx context.Context, thaw bool) (version uint64, err er
 	}
 	return l.Version, nil
 }
-
-// freezeState returns the freeze of the newest layout that this node knows.
-func (n *Node) freezeState() freeze.State {
-	if l := n.layouts.Current(); l != nil {
-		return l.Freeze
-	}
-	return freeze.State{}
-}

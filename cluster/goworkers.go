@@ -19,7 +19,7 @@ import (
 type WorkerCaller = workers.Caller
 
 // ConnectGoWorker is not for users. It serves a worker of package worker until that is gone, and returns the reason.
-func (n *Node) ConnectGoWorker(ctx context.Context, from WorkerCaller, stream tether.Stream) error {
+func (n *Node) ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error {
 	if n.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
@@ -90,7 +90,7 @@ func (n *Node) adopt(w *history.Worker, tasks []leader.ActivityTask, lease gatew
 	return n.runner.Adopt(w, tasks, lease)
 }
 
-func (n *Node) takesNoWork() bool { return n.stopBegan.Load() != nil || n.drains.has(n.self) }
+func (n *Node) takesNoWork() bool { return n.hasBegunStop() || n.drains.has(n.self) }
 
 // refusesGoWorker returns an error if the node takes no work. A drained node notes the task hub for "why".
 func (n *Node) refusesGoWorker(hub history.TaskHub) error {

@@ -58,7 +58,7 @@ const methodInfo = peer.Method("cluster/info")
 func (n *Node) info() local.NodeInfo {
 	i := local.NodeInfo{
 		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
-		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
+		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: n.code.build,
 		WithheldNames: slices.Sorted(maps.Keys(n.code.withheld())), EntityCode: n.code.entityCode, EntityShapes: n.code.shapes, Inputs: n.code.inputs,
 		Capacity: n.cfg.Activities, Running: n.runner.Load(), Clock: n.control.Clocks.State(), Problems: n.control.Fitness.Problems(), Disk: n.space.State(),
 		Refused: n.router.Refusals.Recent(), Drained: n.drains.all(), Unfinished: n.unfinishedWork(), Key: n.secrets.TLS.Key(), Drops: n.calls.Drops(),

@@ -64,7 +64,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	meters.Collect(to, nodeMetrics, n)
 	parts := meters.Parts{
 		Self: n.self, Log: n.log, Clock: n.cfg.Clock, Host: n.host, Secrets: n.secrets,
-		Members: n.members, Layouts: n.layouts, Replicas: n.replicas, ZoneOf: n.zoneOf, Hubs: n.metrics.Hubs,
+		Members: n.members, Layouts: n.layouts, Replicas: n.replicas, ZoneOf: n.members.ZoneOf, Hubs: n.metrics.Hubs,
 	}
 	parts.Collect(n.ctx, to) // first, because it creates the counters of limiters
 	for _, m := range n.metrics.All() {

@@ -44,6 +44,7 @@ import (
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -108,6 +109,7 @@ type Node struct {
 	archives    archive.Stores
 	trees       *family.Trees
 	diagnosis   *diagnosis
+	differing   schedules.Differing
 	feed        *news.Feed
 	spans       *meters.Spans // nil: not wanted
 	workerSpans *gateway.Spans
@@ -156,9 +158,11 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 		return nil, err
 	}
 	budget := memory.OfNode(ctx, cfg.Memory).Budget()
+	options := executor.Options{Node: cfg.Name, Release: programOf(cfg), Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions, Memory: budget, Dev: new(atomic.Bool)}
+	options.Dev.Store(cfg.Dev)
 	n = &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), self: peer.NodeID(cfg.Name), process: rand.Uint64() | 1,
-		code: newCode(registry, cfg, budget), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
+		code: newCode(registry, options), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
 		share: background.Share{Cores: cores()},
 		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr}, queuesDeclared: make(chan struct{}),
 	}
@@ -173,7 +177,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 		*p = inspect.Parts{
 			Data: n.data, Members: n.members, Layouts: n.layouts, Replicas: n.replicas, Router: n.router, Control: n.control,
 			RPC: n.rpc, Executor: n.executor, Changer: runner, Fatal: n.fatal,
-			Histories: func(hub history.TaskHub) replay.Source { return allHubs{n, []TaskHub{{Name: hub}}} },
+			Histories: func(hub history.TaskHub) replay.Source { return n.histories(hub) },
 		}
 	}
 	return n, nil
@@ -469,7 +473,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
-		Secret: n.layouts.Secret, Paused: n.paused, Freeze: n.freezeState,
+		Secret: n.layouts.Secret, Paused: n.paused, Freeze: n.layouts.Freeze,
 		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.scheduledRuns().LastResults, Background: &n.share,
 	}
 	if n.cfg.Dev {

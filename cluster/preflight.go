@@ -33,6 +33,8 @@ const (
 	preflightRecheck = 10 * time.Second
 	// preflightRestFactor makes both longer, by this multiple of the time that the check took.
 	preflightRestFactor = 9
+	// preflightPatience is how long a check waits for a leader. It is longer than a failover.
+	preflightPatience = 4 * time.Second
 )
 
 // preflight withholds the orchestrators and entities of a new program until their instances fit; see
@@ -60,8 +62,8 @@ func (n *Node) newPreflight(names []string) *preflight {
 	if !n.cfg.Preflight {
 		return nil
 	}
-	p := &preflight{node: n, program: local.CodeID(programOf(n.cfg), n.code.hash()), left: names}
-	if programOf(n.cfg) != "" && n.data.Record().Checked == p.program {
+	p := &preflight{node: n, program: local.CodeID(n.code.build, n.code.hash()), left: names}
+	if n.code.build != "" && n.data.Record().Checked == p.program {
 		n.log.Info("skipped preflight, because this program has passed it on this node before")
 		return nil
 	}
@@ -92,12 +94,11 @@ func (p *preflight) run(ctx context.Context) {
 // checkAll checks the names that are left, once.
 func (p *preflight) checkAll(ctx context.Context) error {
 	n := p.node
-	ctx = route.LimitSearch(ctx, failoverPatience)
-	hubs, err := n.TaskHubs(ctx)
+	ctx = route.LimitSearch(ctx, preflightPatience)
+	source, err := n.allHistories(ctx)
 	if err != nil {
 		return err
 	}
-	source := rollout.WithSchedules(allHubs{n, hubs})
 	var errs []error // one unreadable history must not hold up other names
 	for _, name := range slices.Clone(p.left) {
 		switch report, err := p.guardedCheck(ctx, source, name); {
@@ -185,6 +186,20 @@ func (p *preflight) fail(name string, report replay.Report) {
 
 func (p *preflight) stopChecking(name string) {
 	p.left = slices.DeleteFunc(p.left, func(other string) bool { return other == name })
+}
+
+// histories returns what preflight reads of a task hub.
+func (n *Node) histories(hub history.TaskHub) rollout.Source {
+	return allHubs{n, []TaskHub{{Name: hub}}}
+}
+
+// allHistories returns what preflight reads of all task hubs, with the runs that their schedules will start.
+func (n *Node) allHistories(ctx context.Context) (rollout.Source, error) {
+	hubs, err := n.TaskHubs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return rollout.WithSchedules(allHubs{n, hubs}), nil
 }
 
 // allHubs implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for all task hubs.

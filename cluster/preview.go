@@ -84,7 +84,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if err != nil && !retired {
 		return history.Preview{}, err
 	}
-	if n.freezeState().Stage != freeze.Thawed {
+	if n.layouts.Freeze().Stage != freeze.Thawed {
 		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
 	}
 	if retired {
@@ -104,7 +104,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	}
 	switch {
 	case c.Action == history.Purge:
-		return n.trees.PreviewPurge(ctx, f.Instance, c.Recursive, n.hubSettings(f.Instance.Ref.Hub).Archive != "")
+		return n.trees.PreviewPurge(ctx, f.Instance, c.Recursive, n.layouts.Hub(f.Instance.Ref.Hub).Archive != "")
 	case c.Action == history.Restart:
 		as := f.Instance.Ref.ID
 		if c.NewIDs {

@@ -120,7 +120,7 @@ func (n *Node) admitQueued(ctx context.Context, req *leader.StartRequest) error 
 	if entry.Limits != nil || req.Instance.Hub != n.cfg.TaskHub || !slices.ContainsFunc(n.code.registry.Queues(), declares) {
 		return nil
 	}
-	if n.freezeState().Stage != freeze.Thawed { // the declaration waits for the thaw
+	if n.layouts.Freeze().Stage != freeze.Thawed { // the declaration waits for the thaw
 		return nil
 	}
 	// The start must not be refused because it overtakes the declaration of this node.

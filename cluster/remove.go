@@ -53,7 +53,7 @@ func (n *Node) RevokeNode(ctx context.Context, name string, force bool) (untold 
 	if _, err := n.revocations().WithNode(name, n.cfg.Clock()); err != nil { // before the removal
 		return nil, false, fmt.Errorf("%w: %w", ErrRevocationRefused, err)
 	}
-	if name == n.cfg.Name && force {
+	if name == string(n.self) && force {
 		return nil, false, fmt.Errorf("%w: %s cannot revoke itself; ask another node", ErrUnavailable, name)
 	}
 	if err := n.RemoveNode(ctx, name, force); err != nil {
@@ -76,7 +76,7 @@ func (n *Node) stillWorks(ctx context.Context, name peer.NodeID) (bool, error) {
 		return true, err
 	}
 	select { // the node ends when it has seen the same, and needs its connections for that
-	case <-time.After(5 * followPause):
+	case <-time.After(time.Second):
 	case <-ctx.Done():
 	}
 	return false, ctx.Err()

@@ -15,7 +15,7 @@ import (
 func (n *Node) activityPrograms(work history.Work) (all []string) {
 	bound := n.boundAs(work).Name
 	if slices.Contains(n.code.Activities(), bound) {
-		all = append(all, local.CodeID(programOf(n.cfg), n.code.hash()))
+		all = append(all, local.CodeID(n.code.build, n.code.hash()))
 	}
 	for _, node := range n.members.BindingActivity(bound) {
 		if p := n.members.CodeOf(node); !slices.Contains(all, p) {

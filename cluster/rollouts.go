@@ -31,7 +31,7 @@ func (n *Node) prepareRollouts() {
 	})
 	n.goPreflight = rollout.NewPreflight(rollout.PreflightConfig{
 		Index: n.goIndex, Guard: n.code.guard, Log: n.log,
-		Source:  func(hub history.TaskHub) rollout.Source { return allHubs{n, []TaskHub{{Name: hub}}} },
+		Source:  n.histories,
 		Workers: func() []history.Worker { return n.gateway.Workers() },
 		Call: func(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error) {
 			return n.gateway.Call(ctx, w, method, body)

@@ -67,7 +67,9 @@ func (n *Node) beginStop() time.Time {
 	return *n.stopBegan.Load()
 }
 
-func (n *Node) isLeaving() bool { return n.stopBegan.Load() != nil || n.isStopping() }
+func (n *Node) hasBegunStop() bool { return n.stopBegan.Load() != nil }
+
+func (n *Node) isLeaving() bool { return n.hasBegunStop() || n.isStopping() }
 
 // Stop ends the node gracefully. It takes no new work, hands leadership over, waits for running activities
 // and the record of their results, and tells the others that it leaves. If other nodes stop, too, and need this

@@ -88,11 +88,16 @@ func (n *Node) activityCost(ctx context.Context, node peer.NodeID, info *local.N
 	}
 	ctx, cancel := context.WithTimeout(ctx, describePatience)
 	defer cancel()
+	return n.cutOffAttempts(ctx, node, n.access.Sees(ctx, "*"))
+}
+
+// cutOffAttempts asks a node which attempts it runs, and says what happens to them if it stops. Only with named set
+// does it name activities.
+func (n *Node) cutOffAttempts(ctx context.Context, node peer.NodeID, named bool) (repeated, atMostOnce []string) {
 	all, err := n.runner.RunningAt(ctx, node)
 	if err != nil {
 		return nil, []string{fmt.Sprintf("%s did not say which activities it runs: %v", node, err)}
 	}
-	named := n.access.Sees(ctx, "*")
 	for _, r := range all {
 		if r.AtMostOnce {
 			atMostOnce = append(atMostOnce, describeRunning(node, r, named)+" fails with an unknown outcome")

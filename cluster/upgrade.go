@@ -18,13 +18,12 @@ const (
 	FormatLevel = layout.FormatLevel
 )
 
-const (
-	// defaultUpgradeAfter leaves time to notice that a new release does not work, and to go back.
-	defaultUpgradeAfter = 24 * time.Hour
-	// upgradePatience is how long an upgrade may take: a write on the disk of each node, and a
-	// change of the layout.
-	upgradePatience = 10 * time.Second
-)
+// defaultUpgradeAfter leaves time to notice that a new release does not work, and to go back.
+const defaultUpgradeAfter = 24 * time.Hour
+
+// upgradePatience is how long an upgrade may take: a write on the disk of each node, and a
+// change of the layout.
+const upgradePatience = 10 * time.Second
 
 // levelAlone returns the format level that a node without peers takes when it starts.
 func (c Config) levelAlone() int {

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/why"
 )
 
-// failoverPatience is how long [Node.Why] and preflight wait for a leader. It is longer than a failover.
+// failoverPatience is how long [Node.Why] and previews wait for a leader. It is longer than a failover.
 const failoverPatience = 4 * time.Second
 
 // Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,8 +9,6 @@ import (
 	"unicode"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // maxZoneBytes is the bound of a label's value in Kubernetes.
@@ -31,12 +28,6 @@ func validZone(zone string) error {
 	return nil
 }
 
-// zoneOf returns the zone that a node names, or else the one in the layout.
-func (n *Node) zoneOf(l *layout.Layout, name peer.NodeID) string {
-	m, _ := n.members.Get(name)
-	return cmp.Or(m.Zone, l.Zones[name])
-}
-
 // SafeToStopZone is [Node.SafeToStopNodes] for all nodes of a zone. Errors: [ErrNoNode] if the zone has
 // none, [ErrUnavailable].
 func (n *Node) SafeToStopZone(ctx context.Context, zone string) (StopCost, error) {
@@ -47,7 +38,7 @@ func (n *Node) SafeToStopZone(ctx context.Context, zone string) (StopCost, error
 	nodes := make(map[string][]string)
 	var unsure []string
 	for _, name := range l.Names() {
-		if z := n.zoneOf(l, name); z != "" {
+		if z := n.members.ZoneOf(l, name); z != "" {
 			nodes[z] = append(nodes[z], string(name))
 		} else if _, alive := n.members.Get(name); alive {
 			unsure = append(unsure, fmt.Sprintf("%s has no zone, and may be in %s; give it a zone, or name the nodes instead", name, zone))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
 )
 
@@ -148,4 +149,12 @@ func (ls *Layouts) replace(l *layout.Layout) bool {
 		}
 	}
 	return true
+}
+
+// Freeze returns the freeze of the current layout.
+func (ls *Layouts) Freeze() freeze.State {
+	if l := ls.Current(); l != nil {
+		return l.Freeze
+	}
+	return freeze.State{}
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -369,4 +370,10 @@ func CodeID(program string, functions uint64) string { return fmt.Sprintf("%s+%x
 // LayoutNode returns a member as a layout has it.
 func LayoutNode(m gossip.Member) layout.Node {
 	return layout.Node{Name: m.Name, PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, GossipAddr: m.GossipAddr}
+}
+
+// ZoneOf returns the zone that a node names, or else the one in the layout.
+func (ms *Members) ZoneOf(l *layout.Layout, name peer.NodeID) string {
+	m, _ := ms.Get(name)
+	return cmp.Or(m.Zone, l.Zones[name])
 }
