@@ -132,7 +132,7 @@ func (d distance) start(t *testing.T) *distantCluster {
 
 // findLeaders returns false while a leader is missing, or may still move.
 func (c *distantCluster) findLeaders() bool {
-	d, err := c.nodes["a"].Describe(c.t.Context())
+	d, err := c.nodes["a"].Admin().Describe(c.t.Context())
 	for _, p := range d.Partitions {
 		if p.Leader != p.Preferred {
 			return false
@@ -150,7 +150,7 @@ func (c *distantCluster) connectWorker(name string, to *cluster.Node, log *slog.
 	connect := func(ctx context.Context, serve func(tether.Stream) error) error {
 		ctx, cut := context.WithCancelCause(ctx)
 		here, there := tether.Pipe(ctx)
-		go func() { cut(to.ConnectGoWorker(ctx, cluster.WorkerCaller{Hub: history.DefaultTaskHub}, there)) }()
+		go func() { cut(to.Hosts().ConnectGoWorker(ctx, cluster.WorkerCaller{Hub: history.DefaultTaskHub}, there)) }()
 		cut(serve(here))
 		return context.Cause(ctx)
 	}
@@ -207,7 +207,7 @@ func (c *distantCluster) run(number int64) bool {
 	defer cancel()
 	ref := leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(fmt.Sprintf("%032x", number))}
 	input, _ := json.Marshal(distantNoise(c.bytes * 3 / 4)) // cannot fail; Base64 adds a third
-	in, err := c.leader[history.SlotOf(ref.Hub, ref.ID)].Execute(ctx, leader.StartRequest{
+	in, err := c.leader[history.SlotOf(ref.Hub, ref.ID)].Runs().Execute(ctx, leader.StartRequest{
 		Instance: ref, Execution: history.ExecutionID(ref.ID), Name: "distant", Input: input,
 	})
 	if err != nil || in.Status != history.Completed {

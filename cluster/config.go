@@ -71,7 +71,7 @@ type Config struct {
 	// start, because the node remembers the addresses of all others.
 	Join []string
 	// BootstrapExpect is how many nodes create a new cluster together. With 0, a node creates
-	// one alone if Join is empty, and otherwise only joins one, or waits for [Node.CreateCluster]. With 1,
+	// one alone if Join is empty, and otherwise only joins one, or waits for [Admin.CreateCluster]. With 1,
 	// it creates one alone when every address of Join has answered, and no cluster is there. So a wrong
 	// address does not make it a cluster of its own. With a negative value, it waits even without Join, as
 	// "reprise server" does: an empty DataDir may be a volume that is not mounted.
@@ -103,7 +103,7 @@ type Config struct {
 
 	// UpgradeAfter is for how long all nodes must know a newer format level until the cluster
 	// rises to it by itself. After that, no node can go back to the older release. 0 is a day. With a
-	// negative value, it rises only by [Node.UpgradeCluster]. The leader of the system group decides,
+	// negative value, it rises only by [Admin.UpgradeCluster]. The leader of the system group decides,
 	// so give all nodes the same value.
 	//
 	// A node without peers does not wait: it rises when it starts, unless the value is negative. With any value, a cluster

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -31,14 +34,14 @@ var (
 	ErrOtherNode = local.ErrOtherNode
 	// ErrRemoved: the node was removed from its cluster, and no group needs its data.
 	ErrRemoved = control.ErrRemoved
-	// ErrRemovalRefused: of [Node.RemoveNode]: the cluster needs the node, or it is alive.
-	ErrRemovalRefused = errors.New("removal refused")
-	// ErrRevocationRefused: of [Node.RevokeNode] and [Node.RevokeCertificate]; the text says why.
+	// ErrRemovalRefused: of [Admin.RemoveNode]: the cluster needs the node, or it is alive.
+	ErrRemovalRefused = manage.ErrRemovalRefused
+	// ErrRevocationRefused: of [Admin.RevokeNode] and [Admin.RevokeCertificate]; the text says why.
 	ErrRevocationRefused = control.ErrRevocationRefused
-	// ErrCutGone: of [Node.ReadBackup]: the state is no longer held.
+	// ErrCutGone: of [Backups.ReadBackup]: the state is no longer held.
 	ErrCutGone = rpc.ErrCutGone
-	// ErrUpgradeRefused: of [Node.UpgradeCluster]: not all nodes support the next format level.
-	ErrUpgradeRefused = errors.New("upgrade refused")
+	// ErrUpgradeRefused: of [Admin.UpgradeCluster]: not all nodes support the next format level.
+	ErrUpgradeRefused = manage.ErrUpgradeRefused
 	// ErrRecoveryRefused: of [Recover]: a group needs no recovery, or not this one.
 	ErrRecoveryRefused = errors.New("recovery refused")
 )
@@ -52,7 +55,17 @@ var ErrUnavailable = rpc.ErrUnavailable
 var ErrNoLeader = route.ErrNoLeader
 
 // ErrNoNode: the cluster has no node with that name.
-var ErrNoNode = errors.New("no such node")
+var ErrNoNode = manage.ErrNoNode
 
 // ErrNeedsUpgrade: the cluster has not finished an upgrade that the request needs. Nothing was done.
 var ErrNeedsUpgrade = local.ErrNeedsUpgrade
+
+// Requests about one instance or entity go to the leader of its partition, wherever that is.
+// Their errors are those of the [leader.Leader]'s method, [ErrUnavailable], and the context's.
+// They are repeated until ctx is done. One that changes something has or gets an identity, and takes effect once.
+
+// LimitSearch limits how long requests with the context look for the leader of a partition that
+// has none. Then they fail with [ErrNoLeader]. Otherwise they look until the context is done.
+func LimitSearch(ctx context.Context, d time.Duration) context.Context {
+	return route.LimitSearch(ctx, d)
+}

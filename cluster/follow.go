@@ -39,9 +39,9 @@ func (n *Node) follow(ctx context.Context) {
 		case err != nil && ctx.Err() == nil:
 			n.log.Debug("not settled in a cluster yet", "error", err)
 		}
-		n.dispatcher.Nudge()
-		n.dispatcher.StoreSightings()
-		if s := idle.Of(ctx); s != nil && n.directory.Any() {
+		n.hosts.Dispatcher.Nudge()
+		n.hosts.Dispatcher.StoreSightings()
+		if s := idle.Of(ctx); s != nil && n.hosts.Directory.Any() {
 			s.Stir() // workers change things without a write
 		}
 		pause := followPause
@@ -70,26 +70,26 @@ func (n *Node) observe() {
 			n.log.Info("node left", "peer", name)
 		}
 		n.peerEnded(name)
-		n.dispatcher.RemoveTarget(name, true)
+		n.hosts.Dispatcher.RemoveTarget(name, true)
 		n.rpc.PeerLost(name)
 		n.host.NodeLost(name)
 	}
 	for _, name := range c.Leaving {
 		n.warden.Leaving(name)
-		n.dispatcher.RemoveTarget(name, false)
+		n.hosts.Dispatcher.RemoveTarget(name, false)
 	}
 	for _, name := range c.Came {
 		n.relay.Joined(name)
 		if name != n.self {
 			n.log.Info("node joined", "peer", name)
-			n.tasks.Go(func() { n.dispatcher.Audit(name) })
+			n.tasks.Go(func() { n.hosts.Dispatcher.Audit(name) })
 		}
 	}
 	if c.Any() {
-		n.code.guard.Wake()
-		n.observeNodes()
-		n.directory.NodesChanged()
-		n.goNames.Refresh()
+		n.code.Guard.Wake()
+		n.hosts.ObserveNodes()
+		n.hosts.Directory.NodesChanged()
+		n.hosts.GoNames.Refresh()
 		n.changed.Fire()
 	}
 	for _, name := range n.members.ToAsk() {
@@ -103,31 +103,23 @@ func (n *Node) learnCode(name peer.NodeID) {
 	defer cancel()
 	n.warden.Greet(ctx, name)
 	info, err := n.askInfo(ctx, name)
-	lacksNames := err == nil && n.goIndex.Learn(ctx, name) != nil // there may be too many for a slow link
+	lacksNames := err == nil && n.hosts.GoIndex.Learn(ctx, name) != nil // there may be too many for a slow link
 	ok, leaving := n.members.SetInfo(name, info, err)
 	if !ok {
 		return // observe asks again
 	}
 	n.forgetUnopened(name, info.Process)
-	n.observeNodes()
+	n.hosts.ObserveNodes()
 	if leaving {
 		info.Capacity = 0 // it takes no attempts, but those that it runs count towards the limits of the cluster
 	}
 	labels := suspects.Labels(name, info.Labels)
 	labels[history.CodeLabel] = info.EntityCode
-	n.dispatcher.SetTarget(name, activities.Offer{Process: info.Process, Activities: info.Activities, Labels: labels, Capacity: info.Capacity})
-	n.bindingsChanged()
-	n.goNames.Learn(name, info)
+	n.hosts.Dispatcher.SetTarget(name, activities.Offer{Process: info.Process, Activities: info.Activities, Labels: labels, Capacity: info.Capacity})
+	n.hosts.BindingsChanged()
+	n.hosts.GoNames.Learn(name, info)
 	if lacksNames {
-		n.goIndex.LearnPatiently(n.ctx, name, func() bool { return !n.members.Gone(name) })
-	}
-}
-
-// bindingsChanged tells the leaders that the cluster runs other code than before.
-func (n *Node) bindingsChanged() {
-	n.goCode.HostsChanged()
-	for _, l := range n.replicas.Leaders() {
-		l.BindingsChanged()
+		n.hosts.GoIndex.LearnPatiently(n.ctx, name, func() bool { return !n.members.Gone(name) })
 	}
 }
 
@@ -138,12 +130,12 @@ func (n *Node) processLost(name peer.NodeID) {
 	if n.relay.Lost(name) {
 		n.rpc.PeerLost(name)
 	}
-	n.dispatcher.Avoid(name)
+	n.hosts.Dispatcher.Avoid(name)
 	n.members.Lost(name)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.stopping {
-		n.tasks.Go(func() { n.dispatcher.AwaitAnswer(name) })
-		n.tasks.Go(func() { n.dispatcher.Audit(name) })
+		n.tasks.Go(func() { n.hosts.Dispatcher.AwaitAnswer(name) })
+		n.tasks.Go(func() { n.hosts.Dispatcher.Audit(name) })
 	}
 }

@@ -27,7 +27,7 @@ func (n *Node) Alive() error {
 // their groups have leaders, and they have caught up and vote. With [Config].Preflight, its code must
 // also fit the open instances. Otherwise the error says what the node waits for.
 // It does not matter how other nodes are. A node that has had all its replicas goes on serving while it gets further
-// ones, so ask [Node.SafeToStop] before you stop another node.
+// ones, so ask [Admin.SafeToStop] before you stop another node.
 func (n *Node) Serving(ctx context.Context) error {
 	if err := n.Alive(); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (n *Node) Serving(ctx context.Context) error {
 	if o := n.diagnosis.findHere(ctx); o.message != "" {
 		return errors.New(o.String())
 	}
-	if withheld := n.code.describeWithheld(); len(withheld) > 0 {
+	if withheld := n.code.DescribeWithheld(); len(withheld) > 0 {
 		return errors.New(strings.Join(withheld, "\n"))
 	}
 	return nil
@@ -71,8 +71,8 @@ func (n *Node) warnings() string {
 // [NodeDescription].DamagedFiles has it.
 func (n *Node) Scrub(ctx context.Context) error { return n.host.Scrub(ctx) }
 
-// Strained reports whether a leader in the cluster is close to overload. It does not wait: the first call
-// after a pause knows only the leaders on this node.
-func (n *Node) Strained() bool {
-	return n.feed.Strained()
+// SafeToStop returns what the cluster would lose if a node stopped now. Two nodes must not be stopped with answers
+// from the same moment. Errors: [ErrNoNode], [ErrUnavailable].
+func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
+	return n.rooms.Admin.SafeToStop(ctx, node)
 }

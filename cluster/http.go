@@ -80,11 +80,11 @@ func (n *Node) stopCostOf(ctx context.Context, query url.Values) (StopCost, erro
 	case len(zones) > 1 || len(zones) > 0 && len(nodes) > 0:
 		return StopCost{}, errors.New("name either nodes or one zone")
 	case len(zones) > 0:
-		return n.SafeToStopZone(ctx, zones[0])
+		return n.rooms.Admin.SafeToStopZone(ctx, zones[0])
 	case len(nodes) > 0:
-		return n.SafeToStopNodes(ctx, strings.Split(strings.Join(nodes, ","), ",")...)
+		return n.rooms.Admin.SafeToStopNodes(ctx, strings.Split(strings.Join(nodes, ","), ",")...)
 	}
-	return n.SafeToStop(ctx, string(n.self))
+	return n.rooms.Admin.SafeToStop(ctx, string(n.self))
 }
 
 // switchedOn reports whether a request has a parameter, unless its value is false, no or the like.

@@ -140,7 +140,7 @@ func (n *Node) describe() Member {
 	disk := n.space.State()
 	m := Member{
 		Name: n.self, PeerAddr: n.addrs.peer, APIAddr: n.addrs.api, GossipAddr: n.addrs.gossip,
-		Process: n.process, Cluster: n.data.Record().Cluster, Functions: n.code.hash(), Leaving: n.isLeaving(),
+		Process: n.process, Cluster: n.data.Record().Cluster, Functions: n.code.Hash(), Leaving: n.isLeaving(),
 		DiskLow: disk.Low, DiskFull: disk.Full, FormatLevel: n.cfg.FormatLevel, Zone: n.cfg.Zone,
 	}
 	if m.Cluster == "" {

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -57,11 +57,11 @@ const methodInfo = peer.Method("cluster/info")
 // info returns what this node says of itself when it is asked.
 func (n *Node) info() local.NodeInfo {
 	i := local.NodeInfo{
-		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
-		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: n.code.build,
-		WithheldNames: slices.Sorted(maps.Keys(n.code.withheld())), EntityCode: n.code.entityCode, EntityShapes: n.code.shapes, Inputs: n.code.inputs,
-		Capacity: n.cfg.Activities, Running: n.runner.Load(), Clock: n.control.Clocks.State(), Problems: n.control.Fitness.Problems(), Disk: n.space.State(),
-		Refused: n.router.Refusals.Recent(), Drained: n.drains.all(), Unfinished: n.unfinishedWork(), Key: n.secrets.TLS.Key(), Drops: n.calls.Drops(),
+		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.DescribeWithheld(), Console: n.ConsoleURL(),
+		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: n.code.Build,
+		WithheldNames: slices.Sorted(maps.Keys(n.code.Withheld())), EntityCode: n.code.EntityCode, EntityShapes: n.code.Shapes, Inputs: n.code.Inputs,
+		Capacity: n.cfg.Activities, Running: n.hosts.Runner.Load(), Clock: n.control.Clocks.State(), Problems: n.control.Fitness.Problems(), Disk: n.space.State(),
+		Refused: n.router.Refusals.Recent(), Drained: n.hosts.Drains.All(), Unfinished: n.hosts.UnfinishedWork(), Key: n.secrets.TLS.Key(), Drops: n.hosts.Calls.Drops(),
 		DamagedFiles: n.host.DamagedFiles(), Stopping: n.isLeaving(),
 	}
 	record := n.data.Record()
@@ -113,9 +113,6 @@ func askInfo(ctx context.Context, r *rpc.Endpoint, to peer.NodeID) (local.NodeIn
 	return info, nil
 }
 
-// describePatience is how long a question about the cluster waits for each node.
-const describePatience = time.Second
-
 // askAll asks all members about themselves. Those that do not answer in time are missing in the
 // result.
 func (n *Node) askAll(ctx context.Context) map[peer.NodeID]*local.NodeInfo {
@@ -123,7 +120,7 @@ func (n *Node) askAll(ctx context.Context) map[peer.NodeID]*local.NodeInfo {
 }
 
 func askEach[T any](ctx context.Context, names []peer.NodeID, ask func(context.Context, peer.NodeID) (T, error)) map[peer.NodeID]*T {
-	ctx, cancel := context.WithTimeout(ctx, describePatience)
+	ctx, cancel := context.WithTimeout(ctx, manage.DescribePatience)
 	defer cancel()
 	var (
 		wg   sync.WaitGroup

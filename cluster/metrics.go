@@ -86,8 +86,8 @@ func (n *Node) spanTaker() func(history.Span) {
 // nodeMetrics are those of a node as a whole.
 var nodeMetrics = []meters.Metric[*Node]{
 	meters.Gauge("reprise_members", "Nodes that this one sees, including itself.", func(n *Node) float64 { return float64(len(n.members.Members())) }),
-	meters.Gauge("reprise_node_drained", "1 while this node is drained: it gets no new work.", func(n *Node) float64 { return meters.Truth(n.drains.has(n.self)) }),
-	meters.Gauge("reprise_workers_connected", "Workers that are connected to this node.", func(n *Node) float64 { return float64(n.directory.CountHere()) }),
+	meters.Gauge("reprise_node_drained", "1 while this node is drained: it gets no new work.", func(n *Node) float64 { return meters.Truth(n.hosts.Drains.Has(n.self)) }),
+	meters.Gauge("reprise_workers_connected", "Workers that are connected to this node.", func(n *Node) float64 { return float64(n.hosts.Directory.CountHere()) }),
 	meters.Gauge("reprise_nodes_by_detour", "Nodes that are alive, but that this node reaches only through another one.", func(n *Node) float64 { return float64(len(n.relay.Detours())) }),
 	meters.Gauge("reprise_clock_ahead_seconds", "How far the node's clock is ahead of the median of all clocks; 0 if that is not known.", func(n *Node) float64 { return n.control.Clocks.State().Ahead.Seconds() }),
 	meters.Gauge("reprise_disk_slow", "1 while the disk is much slower than those of other nodes. Then the node gives its leaderships away.", func(n *Node) float64 { return meters.Truth(n.disk.Problem() != "") }),
@@ -99,14 +99,14 @@ var nodeMetrics = []meters.Metric[*Node]{
 	meters.Gauge("reprise_issuers_down", "Issuers in the access file whose keys this node could not fetch.", func(n *Node) float64 { return float64(n.access.Stats().IssuersDown) }),
 	meters.Counter("reprise_audit_errors_total", "Calls without a record in the audit log, because it could not be written.", func(n *Node) float64 { return float64(n.access.Stats().AuditErrors) }),
 	meters.Gauge("reprise_activity_slots", "How many attempts of activities can run on this node at a time.", func(n *Node) float64 { return float64(n.cfg.Activities) }),
-	meters.Gauge("reprise_attempts_running", "Attempts of activities that run on this node.", func(n *Node) float64 { return float64(n.runner.Load()) }),
-	meters.Gauge("reprise_results_held", "Results of activities that no leader has recorded yet.", func(n *Node) float64 { return float64(n.runner.Held()) }),
-	meters.Counter("reprise_stale_attempts_total", "Attempts that this node refused to run, because the epoch of their leader was over.", func(n *Node) float64 { return float64(n.runner.StaleWork()) }),
+	meters.Gauge("reprise_attempts_running", "Attempts of activities that run on this node.", func(n *Node) float64 { return float64(n.hosts.Runner.Load()) }),
+	meters.Gauge("reprise_results_held", "Results of activities that no leader has recorded yet.", func(n *Node) float64 { return float64(n.hosts.Runner.Held()) }),
+	meters.Counter("reprise_stale_attempts_total", "Attempts that this node refused to run, because the epoch of their leader was over.", func(n *Node) float64 { return float64(n.hosts.Runner.StaleWork()) }),
 	meters.Gauge("reprise_executions_kept", "Executions that are kept in memory between episodes.", func(n *Node) float64 { return float64(n.code.Kept().Executions) }),
 	meters.Gauge("reprise_executions_kept_bytes", "Approximate memory of the kept executions.", func(n *Node) float64 { return float64(n.code.Kept().Bytes) }),
 	meters.Counter("reprise_executions_kept_hits_total", "Episodes that continued a kept execution.", func(n *Node) float64 { return float64(n.code.Kept().Hits) }),
 	meters.Counter("reprise_executions_kept_misses_total", "Episodes that replayed a history, because the execution was not kept.", func(n *Node) float64 { return float64(n.code.Kept().Misses) }),
-	meters.Gauge("reprise_code_withheld", "Orchestrators and entities that this node does not run, because they have not passed preflight.", func(n *Node) float64 { return float64(len(n.code.withheld())) }),
+	meters.Gauge("reprise_code_withheld", "Orchestrators and entities that this node does not run, because they have not passed preflight.", func(n *Node) float64 { return float64(len(n.code.Withheld())) }),
 	meters.Gauge("reprise_episodes_stuck", "Episodes that have not yielded for longer than ten seconds.", func(n *Node) float64 { return float64(n.code.CountStuck()) }),
 	meters.Gauge("reprise_activities_abandoned", "Functions of activities that still run although their attempt is over.", func(n *Node) float64 { return float64(n.code.Abandoned()) }),
 	meters.Counter("reprise_spans_dropped_total", "Spans that were dropped, because more than 4,096 waited or their receiver failed.", func(n *Node) float64 { return float64(n.spans.Lost() + n.workerSpans.Dropped()) }),
@@ -136,14 +136,14 @@ func (n *Node) expectSeries() {
 			n.metrics.Meter(g)
 		}
 	}
-	n.metrics.ExpectOrchestrators(n.goNames.Known(history.OrchestratorWork))
-	n.metrics.ExpectOrchestrators(n.directory.Names(history.OrchestratorWork, false))
+	n.metrics.ExpectOrchestrators(n.hosts.GoNames.Known(history.OrchestratorWork))
+	n.metrics.ExpectOrchestrators(n.hosts.Directory.Names(history.OrchestratorWork, false))
 	n.metrics.ExpectActivities(n.code.Activities())
-	n.metrics.ExpectActivities(n.directory.Names(history.ActivityWork, true))
-	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.OrchestratorWork, n.goNames.Known(history.OrchestratorWork))
+	n.metrics.ExpectActivities(n.hosts.Directory.Names(history.ActivityWork, true))
+	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.OrchestratorWork, n.hosts.GoNames.Known(history.OrchestratorWork))
 	n.metrics.Hubs.Expect(history.DefaultTaskHub, history.ActivityWork, n.code.Activities())
 	for _, kind := range []history.WorkKind{history.OrchestratorWork, history.ActivityWork} {
-		for hub, names := range n.directory.NamesByHub(kind, kind == history.ActivityWork) {
+		for hub, names := range n.hosts.Directory.NamesByHub(kind, kind == history.ActivityWork) {
 			n.metrics.Hubs.Expect(hub, kind, names)
 		}
 	}

@@ -22,24 +22,21 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/cluster/internal/backups"
-	"github.com/reprise-run/reprise/cluster/internal/calls"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
-	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/inspect"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/meters"
 	"github.com/reprise-run/reprise/cluster/internal/news"
-	"github.com/reprise-run/reprise/cluster/internal/remotecode"
-	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/schedules"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
-	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/internal/certs"
@@ -50,25 +47,21 @@ import (
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/internal/stall"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
 // Node is a node of a cluster. Its methods are safe for concurrent use.
 //
-// It consists of parts that own their state and lock it themselves. Node wires them, and is
-// what callers see.
+// It consists of parts that own their state and lock it themselves. Node wires them, starts them and
+// stops them. The calls of clients go to its rooms: see [Node.Runs] and the methods beside it.
 type Node struct {
 	cfg     Config
 	log     *slog.Logger
 	self    peer.NodeID
 	process uint64 // a random number that differs in each process of the node
-	code    *code
+	code    *dispatch.Code
 	memory  memory.Budget
 	share   background.Share
-	// queuesDeclared is closed when the cluster knows the queues of the registry.
-	queuesDeclared chan struct{}
 
 	secrets *local.Secrets
 	data    *local.DataDir
@@ -91,33 +84,20 @@ type Node struct {
 	control     *control.Control
 	admission   *admission.Gate
 	disk        *control.DiskSpeed
-	dispatcher  *activities.Dispatcher
-	runner      *activities.Runner
-	calls       *calls.Router
+	hosts       *dispatch.Hosts
+	rooms       *manage.Rooms
 	warden      *suspects.Warden
-	goCode      *remotecode.Executor
-	goNames     *local.GoNames
-	gateway     *gateway.Gateway
-	goIndex     *rollout.Index
-	goPreflight *rollout.Preflight
-	pool        *workers.Pool
-	directory   *workers.Directory
-	executor    *workers.Executor
 	messages    *route.Messages
 	permits     *route.Permits
 	held        *backups.Held
 	archives    archive.Stores
-	trees       *family.Trees
 	diagnosis   *diagnosis
-	differing   schedules.Differing
 	feed        *news.Feed
 	spans       *meters.Spans // nil: not wanted
 	workerSpans *gateway.Spans
 	metrics     *meters.Counted
 	http        *http.Server // nil: none
 	console     http.Handler // nil: none
-
-	drains drains
 
 	revoked  atomic.Pointer[certs.Revoked] // nil: none
 	revoking sync.Mutex                    // keeps older revocations from replacing newer ones
@@ -151,7 +131,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
-	runner, checked := &jobRunner{}, preflightNames(registry)
+	runner, checked := &manage.JobRunner{}, dispatch.PreflightNames(registry)
 	var n *Node
 	registry = registry.With(jobs.Registry(runner)).With(schedules.Registry(func() *layout.Layout { return n.layouts.Current() }))
 	if err := registry.Err(); err != nil {
@@ -162,22 +142,21 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	options.Dev.Store(cfg.Dev)
 	n = &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), self: peer.NodeID(cfg.Name), process: rand.Uint64() | 1,
-		code: newCode(registry, options), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
+		code: dispatch.NewCode(registry, options), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
 		share: background.Share{Cores: cores()},
-		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr}, queuesDeclared: make(chan struct{}),
+		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr},
 	}
-	runner.node = n
 	n.disk = control.NewDiskSpeed(n.log)
 	n.ctx, n.cancel = context.WithCancel(idle.With(context.Background(), idle.Of(ctx)))
-	if err := n.start(ctx, checked); err != nil {
+	if err := n.start(ctx, runner, checked); err != nil {
 		n.reportUnopened(ctx, err)
 		return nil, errors.Join(err, n.shutdown())
 	}
 	if p := inspect.Wanted(ctx); p != nil {
 		*p = inspect.Parts{
 			Data: n.data, Members: n.members, Layouts: n.layouts, Replicas: n.replicas, Router: n.router, Control: n.control,
-			RPC: n.rpc, Executor: n.executor, Changer: runner, Fatal: n.fatal,
-			Histories: func(hub history.TaskHub) replay.Source { return n.histories(hub) },
+			RPC: n.rpc, Executor: n.hosts.Executor, Changer: runner, Fatal: n.fatal,
+			Histories: func(hub history.TaskHub) replay.Source { return n.rooms.Diagnosis.Histories(hub) },
 		}
 	}
 	return n, nil
@@ -185,7 +164,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 
 // start starts the parts from the disk up. A part may use those that were started before it.
 // Preflight checks the given names: those of the user, without the built-in ones.
-func (n *Node) start(ctx context.Context, checked []string) (err error) {
+func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []string) (err error) {
 	watch := local.WatchStart(n.log, "its files")
 	defer watch.End()
 	n.secrets, err = local.OpenSecrets(local.SecretsConfig{
@@ -248,9 +227,10 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return err
 	}
 	n.connect()
-	n.watchStalls()
-	n.yieldSamples()
-	preflight := n.newPreflight(checked)
+	runner.Use(n.rooms.Repairs)
+	n.hosts.WatchStalls()
+	n.hosts.YieldSamples()
+	preflight := n.hosts.NewPreflight(checked)
 	switch {
 	case record.Cluster != "":
 		n.layouts.Learn(record.Layout)
@@ -293,7 +273,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		n.log.Info("this node belongs to no cluster yet; it waits for other nodes", "bootstrap-expect", n.cfg.BootstrapExpect, "join", n.cfg.Join)
 	}
 	if preflight != nil {
-		n.tasks.Go(func() { preflight.run(n.ctx) })
+		n.tasks.Go(func() { preflight.Run(n.ctx) })
 	}
 	if n.spans != nil {
 		n.tasks.Go(func() { n.spans.Run(n.ctx, n.log) })
@@ -304,7 +284,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		n.tasks.Go(func() { n.secrets.Run(n.ctx) })
 	}
 	n.tasks.Go(func() { n.access.Run(n.ctx) })
-	n.tasks.Go(func() { n.goCode.Run(n.ctx) })
+	n.tasks.Go(func() { n.hosts.GoCode.Run(n.ctx) })
 	n.tasks.Go(func() { n.follow(n.ctx) })
 	n.tasks.Go(func() { n.endForReplace(n.ctx) })
 	n.tasks.Go(func() { n.dropReplaced(n.ctx) })
@@ -312,22 +292,22 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.space.Run(n.ctx, n.host, &n.share) })
 	n.tasks.Go(func() { n.replicas.DropLeftovers(n.ctx, n.layouts, n.askAll) })
 	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
-	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
+	n.tasks.Go(func() { n.rooms.Hubs.ForgetDeletedHubs(n.ctx) })
 	if !n.cfg.Dev { // it would take a breakpoint for trouble between nodes
 		n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
 	}
 	n.tasks.Go(func() { n.feed.Run(n.ctx) })
-	n.tasks.Go(func() { n.declareSchedules(n.ctx) })
-	n.tasks.Go(func() { n.correctSchedules(n.ctx, found) })
+	n.tasks.Go(func() { n.rooms.Flow.DeclareSchedules(n.ctx) })
+	n.tasks.Go(func() { n.rooms.Hubs.CorrectSchedules(n.ctx, found) })
 	n.tasks.Go(func() { n.control.CompleteFreezes(n.ctx) })
-	n.tasks.Go(func() { n.goIndex.Run(n.ctx) })
-	n.tasks.Go(n.calls.Run)
-	n.tasks.Go(n.spreadGoWorkers)
-	n.tasks.Go(func() { n.watchCanaries(n.ctx) })
-	n.tasks.Go(func() { n.goPreflight.Run(n.ctx) })
+	n.tasks.Go(func() { n.hosts.GoIndex.Run(n.ctx) })
+	n.tasks.Go(n.hosts.Calls.Run)
+	n.tasks.Go(n.hosts.SpreadGoWorkers)
+	n.tasks.Go(func() { n.rooms.Hubs.WatchCanaries(n.ctx) })
+	n.tasks.Go(func() { n.hosts.GoPreflight.Run(n.ctx) })
 	n.warden.Start()
-	n.runner.Start()
-	n.directory.Start()
+	n.hosts.Runner.Start()
+	n.hosts.Directory.Start()
 	return nil
 }
 
@@ -387,11 +367,11 @@ func (n *Node) connect() {
 			return
 		}
 		checkPartitions()
-		n.followDrains()
-		n.followReleases()
+		n.hosts.FollowDrains()
+		n.hosts.FollowReleases()
 		n.announce()
-		n.goNames.Refresh()
-		n.goIndex.ForgetHubs(n.layouts.DeletedHubs())
+		n.hosts.GoNames.Refresh()
+		n.hosts.GoIndex.ForgetHubs(n.layouts.DeletedHubs())
 		n.changed.Fire()
 		for _, l := range n.replicas.Leaders() {
 			l.HubsChanged()
@@ -402,94 +382,52 @@ func (n *Node) connect() {
 		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
-		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered, NeededBy: n.neededBy,
+		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered,
+		NeededBy: func(ctx context.Context) ([]uint32, error) { return n.rooms.Admin.NeededBy(ctx) },
 		Isolated: n.access.Isolates,
 		AskAll:   n.askAll, FollowRevocations: n.followRevocations,
 	})
-	n.trees = &family.Trees{Reader: n, List: n.listForTrees, ListBelow: n.listBelow, Router: n.router}
 	n.admission = admission.New(n.self, n.rpc, n.router, n.layouts)
-	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.bindingOrchestration, n.bindingEntity)
-	n.goCode.Replays = n.memory.Replays
-	n.goCode.Watch = n.guardedCall
-	if !n.cfg.Dev && idle.Of(n.ctx) == nil { // a breakpoint, or the sleep of a test's node, is no stall
-		n.goCode.Stalls = stall.NewWatch(stall.NodeLimit)
-	}
-	n.gateway, n.calls = n.newGateway(), n.newCalls()
-	n.prepareRollouts()
-	n.prepareWorkers()
-	n.connectHosts()
-	n.workerSpans = gateway.NewSpans(n.gateway, n.directory.Workers)
-	n.warden = n.newWarden()
-	n.dispatcher, n.runner = activities.New(activities.Config{
-		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
-		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
-		Release: n.releaseName(nil, n.self), Stalls: n.goCode.Stalls,
-		Own: jobs.Activities(), Yielded: n.code.hasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
-		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
-		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
-		TimeLeftOnWorkers: n.pool.TimeLeft, HasWitnesses: n.pool.HasWitnesses(), Witnessed: n.directory.Witnessed,
-		Gateway: n.gateway, GoWorkers: n.goWorkersToIndex, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
-		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence,
-		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
-			return n.members.LastSilence(n.layouts.Current(), present)
-		},
-		BoundAs: n.boundAs, Isolated: n.access.Isolates, StoreSightings: n.storeSightings,
-		EarlierHubs: n.goIndex.Hubs(), EarlierSDKHubs: n.goIndex.HubsWithSDKs(),
-	})
-	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
-	n.dispatcher.Expect(n.data.Record().GoWorkers)
-	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
-	n.permits = route.NewPermits(n.relay, n.router)
-	n.held = backups.NewHeld()
-	n.diagnosis = &diagnosis{
-		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
-		expect: n.cfg.BootstrapExpect, unanswered: n.unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.Describe,
-		readiness: local.NewReadiness(n.layouts, n.members, n.replicas),
-	}
 	n.feed = news.New(news.Config{
 		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Led: n.replicas.Led,
 		Changed: &n.changed, Stopped: n.ctx.Done(),
 	})
+	n.hosts = n.newHosts()
+	n.hosts.GoCode.Watch = n.guardedCall
+	n.workerSpans = gateway.NewSpans(n.hosts.Gateway, n.hosts.Directory.Workers)
+	n.warden = n.newWarden()
+	n.hosts.Dispatcher, n.hosts.Runner = activities.New(activities.Config{
+		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
+		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
+		Release: n.hosts.ReleaseName(nil, n.self), Stalls: n.hosts.GoCode.Stalls,
+		Own: jobs.Activities(), Yielded: n.code.HasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
+		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
+		WorkerCapacity: n.hosts.Directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.hosts.Pool.TakeActivity), HasWorkers: n.hosts.Directory.AnyAt, HadWorkers: n.hosts.Directory.AnyListed,
+		TimeLeftOnWorkers: n.hosts.Pool.TimeLeft, HasWitnesses: n.hosts.Pool.HasWitnesses(), Witnessed: n.hosts.Directory.Witnessed,
+		Gateway: n.hosts.Gateway, GoWorkers: n.hosts.GoWorkersToIndex, Nearness: n.hosts.Nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
+		HadOtherSDKs: n.hosts.Directory.AnyOfOtherSDKs, SilentWorker: n.hosts.Pool.LastSilence,
+		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
+			return n.members.LastSilence(n.layouts.Current(), present)
+		},
+		BoundAs: n.hosts.BoundAs, Isolated: n.access.Isolates, StoreSightings: n.hosts.StoreSightings,
+		EarlierHubs: n.hosts.GoIndex.Hubs(), EarlierSDKHubs: n.hosts.GoIndex.HubsWithSDKs(),
+	})
+	n.warden.Dispatcher, n.hosts.Calls.Dispatcher = n.hosts.Calls, n.hosts.Dispatcher
+	n.hosts.Dispatcher.Expect(n.data.Record().GoWorkers)
+	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
+	n.permits = route.NewPermits(n.relay, n.router)
+	n.held = backups.NewHeld()
+	n.rooms = n.newRooms()
+	n.diagnosis = &diagnosis{
+		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
+		expect: n.cfg.BootstrapExpect, unanswered: n.unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.rooms.Admin.Describe,
+		readiness: local.NewReadiness(n.layouts, n.members, n.replicas),
+	}
 	n.archives.Open = n.openArchive
 	n.replicas.Leading = n.control.Leading(n.newLeader, func(g uint32, epoch uint64) {
-		n.dispatcher.ForgetPartition(g)
-		n.executor.ForgetEpoch(g, epoch)
+		n.hosts.Dispatcher.ForgetPartition(g)
+		n.hosts.Executor.ForgetEpoch(g, epoch)
 	})
-}
-
-// newLeader returns the leader of a partition.
-func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
-	cfg := leader.Config{
-		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs, ActivityPrograms: n.activityPrograms,
-		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
-		TraceFunctions: n.dispatcher.TraceFunctions,
-		AskToEnd:       n.dispatcher.AskToEnd,
-		Keeper:         n.goCode.Keeper,
-		NeedsCaller:    n.calls.NeedsCaller,
-		RunsInGo:       n.dispatcher.RunsInGo,
-		TurnRunsOn:     n.dispatcher.TurnRunsOn,
-		PartitionOf:    n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, ShortestEntityStay: n.layouts.ShortestEntityStay, Spans: n.spanTaker(),
-		Meter: n.feed.Meter(n.metrics.Meter(partition)),
-		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
-		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
-		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
-		Secret: n.layouts.Secret, Paused: n.paused, Freeze: n.layouts.Freeze,
-		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.scheduledRuns().LastResults, Background: &n.share,
-	}
-	if n.cfg.Dev {
-		cfg.Dev, cfg.Warden = true, nil
-	}
-	if n.cfg.Limits.InFlight <= 0 {
-		cfg.RoundTrip = log.RoundTrip
-	}
-	if n.cfg.TuneLeader != nil {
-		n.cfg.TuneLeader(&cfg)
-	}
-	cfg.Archive = func(ctx context.Context, dir string, instances []leader.InstanceRef) error {
-		return archive.Writer{Leader: l, Partition: partition, Epoch: log.Epoch(), Stores: &n.archives}.Write(ctx, dir, cfg.Hub(instances[0].Hub), instances)
-	}
-	l = leader.New(cfg)
-	return l
 }
 
 // handle sets what this node answers to others.
@@ -497,25 +435,16 @@ func (n *Node) handle() {
 	r := n.rpc
 	r.Handle(methodInfo, n.handleInfo)
 	r.Handle(methodUnopened, n.handleUnopened)
-	r.Handle(methodCodecWait, n.handleCodecWait)
 	n.feed.Serve()
 	r.Handle(admission.Method, n.admission.Handle)
-	r.Handle(methodCut, n.handleCut)
-	r.Handle(methodReadBackup, n.handleReadBackup)
-	r.Handle(methodEndBackup, n.handleEndBackup)
-	r.Handle(methodBarrier, n.handleBarrier)
-	r.Handle(methodCompact, n.handleCompact)
-	r.Handle(crashes.Method, n.code.guard.Handle)
+	r.Handle(crashes.Method, n.code.Guard.Handle)
 	n.replicas.Serve(r)
 	n.control.Serve()
 	n.messages.Serve()
 	n.permits.Serve()
-	n.dispatcher.Serve()
+	n.hosts.Serve()
+	n.rooms.Serve()
 	n.warden.Serve()
-	n.goCode.Serve()
-	n.pool.Serve()
-	n.goIndex.Serve()
-	n.gateway.Serve()
 	n.router.Serve()
 }
 
@@ -539,7 +468,7 @@ func (n *Node) Ready(ctx context.Context) error {
 }
 
 func (n *Node) allLed(ctx context.Context) bool {
-	d, err := n.Describe(ctx)
+	d, err := n.rooms.Admin.Describe(ctx)
 	if err != nil {
 		return false
 	}

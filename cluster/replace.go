@@ -3,27 +3,11 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/raftlog"
-)
-
-// A damaged node is repaired like one that has lost its disk. An operator puts an order into the layout, and the
-// node follows it once, at its next start. So nobody needs access to the node, or to its flags.
-
-var (
-	// ErrReplaceRefused is an error of [Node.ReplaceReplicas]: a group may need the data of the node.
-	ErrReplaceRefused = errors.New("the other nodes are no intact majority")
-	// ErrReplacing is given to [Config].OnFatal after [Node.ReplaceReplicas]. Start the node again.
-	ErrReplacing = errors.New("this node must restart to replace its replicas")
 )
 
 const (
@@ -32,79 +16,6 @@ const (
 	// orderLifetime is how long a running node puts an order off. Later, nobody would expect it to exit.
 	orderLifetime = 2 * time.Minute
 )
-
-// ReplaceReplicas repairs a node with damaged data. If that node runs, it ends with [ErrReplacing]. At its next start
-// it sets its stores aside, also if they no longer open, and gets replicas with new identities. ReplaceReplicas
-// returns when the order is committed. An order changes nothing while the node follows an earlier one, unless
-// the new replicas are damaged, too.
-// Errors: [ErrNoNode], [ErrReplaceRefused], [ErrUnavailable].
-func (n *Node) ReplaceReplicas(ctx context.Context, name string) error {
-	for node := peer.NodeID(name); ; {
-		l := n.layouts.Current()
-		if l == nil {
-			return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
-		}
-		if _, known := l.Node(node); !known {
-			return fmt.Errorf("%w: %q; the cluster has %v", ErrNoNode, name, l.Names())
-		}
-		to, err := checkReplace(ctx, l, node, n.askAll)
-		if err != nil {
-			return err
-		}
-		if followsOrder(l, node, n.askAll(ctx)[node]) {
-			return nil
-		}
-		if err = n.control.AskToReplace(ctx, to, l, node); err == nil {
-			err = n.control.Joiner.FetchLayout(ctx, to)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: by way of %s: %w", ErrUnavailable, to, err)
-		}
-		if n.layouts.Current().Replace[node] > l.Version {
-			return nil
-		}
-	}
-}
-
-// followsOrder reports whether a node has yet to follow its last order, or still copies and has found no new damage.
-func followsOrder(l *layout.Layout, node peer.NodeID, info *local.NodeInfo) bool {
-	switch {
-	case info == nil || l.Replace[node] == 0:
-		return false
-	case info.Replaced < l.Replace[node]:
-		return true
-	case len(info.DamagedFiles)+len(info.Damaged) > 0:
-		return false
-	case info.Copying:
-		return true
-	}
-	votes := make(map[uint32]bool)
-	for _, r := range info.Replicas {
-		votes[r.Group] = slices.ContainsFunc(r.Servers, func(s raftlog.Server) bool { return s.ID == r.Server && s.Voter })
-	}
-	return slices.ContainsFunc(l.Groups(), func(g uint32) bool {
-		want, _ := l.Group(g)
-		return slices.Contains(want.Voters(), node) && !votes[g]
-	})
-}
-
-// checkReplace returns an error unless all groups have an intact majority without a node.
-func checkReplace(ctx context.Context, l *layout.Layout, node peer.NodeID, askAll func(context.Context) map[peer.NodeID]*local.NodeInfo) (systemLeader peer.NodeID, err error) {
-	c := stopCheck{nodes: []peer.NodeID{node}, groups: l.Groups(), orders: l.Replace, forGood: true, leaders: make(map[uint32]local.ReplicaInfo)}
-	told := askAll(ctx)
-	for deadline := time.Now().Add(stopPatience); ; chans.Sleep(ctx, stopPause) {
-		c.learn(told)
-		told = askAll(ctx)
-		switch reasons := c.cost(told).Partitions; {
-		case ctx.Err() != nil:
-			return "", fmt.Errorf("ask all nodes: %w", ctx.Err())
-		case len(reasons) == 0:
-			return c.leaders[layout.SystemGroup].Server.Node(), nil
-		case time.Now().After(deadline):
-			return "", fmt.Errorf("%w: %s; start the other nodes or wait for them; if they are damaged, too, see docs/operate/recovery.md", ErrReplaceRefused, strings.Join(reasons, "; "))
-		}
-	}
-}
 
 // endForReplace ends this node when it has an order that it can follow.
 func (n *Node) endForReplace(ctx context.Context) {
@@ -159,7 +70,7 @@ func (n *Node) awaitMajority(ctx context.Context, order uint64) bool {
 	expires := time.Now().Add(orderLifetime)
 	// The first pause lets the operator's call return, which may go through this node.
 	for logged := false; chans.Sleep(ctx, replacePause) && n.data.Record().Order() == order; logged = true {
-		switch _, err := checkReplace(ctx, n.layouts.Newest(), n.self, n.askAll); {
+		switch _, err := manage.CheckReplace(ctx, n.layouts.Newest(), n.self, n.askAll); {
 		case err == nil:
 			return true
 		case time.Now().After(expires):
@@ -183,7 +94,7 @@ func (n *Node) dropReplaced(ctx context.Context) {
 			if dropped || !n.space.State().Low {
 				continue
 			}
-			if _, err := checkReplace(ctx, n.layouts.Newest(), n.self, n.askAll); err != nil {
+			if _, err := manage.CheckReplace(ctx, n.layouts.Newest(), n.self, n.askAll); err != nil {
 				continue
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -44,7 +45,7 @@ func (n *Node) noteStarted() {
 	}
 }
 
-// replaceStores follows an order of [Node.ReplaceReplicas], before the stores are opened. The order may be old,
+// replaceStores follows an order of [Admin.ReplaceReplicas], before the stores are opened. The order may be old,
 // so the node checks the others again.
 func (n *Node) replaceStores(ctx context.Context, startMembers func() error) error {
 	record := n.data.Record()
@@ -70,7 +71,7 @@ func (n *Node) replaceStores(ctx context.Context, startMembers func() error) err
 	// Gossip comes only if all addresses have changed. A node that joined it at each failed start would
 	// never count as away.
 	told := askOthers(ctx)
-	for deadline := time.Now().Add(stopPatience); len(told) == 0 && time.Now().Before(deadline) && chans.Sleep(ctx, stopPause); {
+	for deadline := time.Now().Add(manage.StopPatience); len(told) == 0 && time.Now().Before(deadline) && chans.Sleep(ctx, manage.StopPause); {
 		if err := startMembers(); err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (n *Node) replaceStores(ctx context.Context, startMembers func() error) err
 	if failedWithOrder := record.Failed && record.Order() != 0; record.Copying && !failedWithOrder {
 		return nil
 	}
-	if _, err := checkReplace(ctx, l, n.self, askOthers); err != nil {
+	if _, err := manage.CheckReplace(ctx, l, n.self, askOthers); err != nil {
 		n.log.Warn("put off replacing the replicas", "error", err)
 		return ctx.Err()
 	}

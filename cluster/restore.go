@@ -24,7 +24,7 @@ type RestoreConfig struct {
 	// Now reads the wall clock; nil: time.Now.
 	Now func() time.Time
 	// Resume lets the new cluster run as soon as it starts. If the old one still runs, both do the same work. Without it,
-	// the cluster is paused: it can be read, but runs no code, fires no timer and purges nothing until [Node.ResumeCluster].
+	// the cluster is paused: it can be read, but runs no code, fires no timer and purges nothing until [Admin.ResumeCluster].
 	Resume bool
 	// Partitions is how many partitions the new cluster gets, up to [MaxPartitions]; 0: those of the backup. With
 	// another number, DataDir needs room for a temporary second copy of the state.

@@ -42,7 +42,7 @@ func (w *Work) add(s leader.Stats) {
 
 // Stats returns the node's counters.
 func (n *Node) Stats() Stats {
-	s := Stats{Fsyncs: n.host.Fsyncs(), StaleEntries: n.host.SkippedWrites(), StaleWork: n.runner.StaleWork()}
+	s := Stats{Fsyncs: n.host.Fsyncs(), StaleEntries: n.host.SkippedWrites(), StaleWork: n.hosts.Runner.StaleWork()}
 	now, all := n.replicas.Stats()
 	for _, l := range now {
 		s.Leading++

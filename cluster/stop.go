@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/activities"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -38,7 +39,7 @@ func (c Config) stopGrace() time.Duration { return min(max(c.StopGrace, 0), long
 // WorkerStopGrace returns how long a stop waits for the activities of workers of the Durable Task protocol:
 // [Config].StopGrace, or the grace of a worker that has disconnected, if that is longer.
 func (n *Node) WorkerStopGrace() time.Duration {
-	return min(max(n.cfg.StopGrace, n.pool.Grace()), longestGrace)
+	return min(max(n.cfg.StopGrace, n.hosts.Pool.Grace()), longestGrace)
 }
 
 // PrepareStop begins a graceful stop while the node still serves clients. The node takes no new attempts, tells
@@ -46,9 +47,9 @@ func (n *Node) WorkerStopGrace() time.Duration {
 // server stops, because workers answer through that, and activities may call it. Then call [Node.Stop].
 func (n *Node) PrepareStop(ctx context.Context) {
 	began := n.beginStop()
-	n.gateway.SendAway(ctx)
-	running := n.runner.Load() + n.pool.RefuseActivities()
-	if running == 0 && !n.pool.HoldsEntities() || ctx.Err() != nil {
+	n.hosts.Gateway.SendAway(ctx)
+	running := n.hosts.Runner.Load() + n.hosts.Pool.RefuseActivities()
+	if running == 0 && !n.hosts.Pool.HoldsEntities() || ctx.Err() != nil {
 		return
 	}
 	n.log.Info("waiting for activities before the stop", "activities", running, "stop-grace", n.cfg.stopGrace(), "for-workers", n.WorkerStopGrace())
@@ -61,8 +62,8 @@ func (n *Node) beginStop() time.Time {
 	now := time.Now()
 	n.stopBegan.CompareAndSwap(nil, &now)
 	n.warden.BeginStop()
-	n.runner.BeginStop()
-	n.pool.RefuseActivities()
+	n.hosts.Runner.BeginStop()
+	n.hosts.Pool.RefuseActivities()
 	n.announce()
 	return *n.stopBegan.Load()
 }
@@ -86,16 +87,16 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.mu.Unlock()
 	if ctx.Err() != nil {
 		n.announce()
-		n.runner.GiveUp()
+		n.hosts.Runner.GiveUp()
 		return n.shutdown()
 	}
 	began := n.beginStop()
-	n.gateway.SendAway(ctx)
+	n.hosts.Gateway.SendAway(ctx)
 	n.HandOver(ctx)
 	handedOver := time.Now()
 	n.finishActivities(ctx)
 	needed := n.serveOthers(ctx, began)
-	n.storeLastSightings(!needed)
+	n.hosts.StoreLastSightings(!needed)
 	if time.Since(handedOver) > time.Second { // long enough to win an election
 		n.HandOver(ctx)
 	}
@@ -121,8 +122,8 @@ func (n *Node) awaitActivities(ctx context.Context, began time.Time) {
 	defer cancel()
 	onWorkers, cancel := context.WithDeadline(ctx, began.Add(n.WorkerStopGrace()))
 	defer cancel()
-	n.runner.AwaitAttempts(inGo, onWorkers)
-	n.pool.FinishOperations(onWorkers)
+	n.hosts.Runner.AwaitAttempts(inGo, onWorkers)
+	n.hosts.Pool.FinishOperations(onWorkers)
 }
 
 // finishActivities waits for the activities of this node and the record of their results. The others are lost.
@@ -132,8 +133,8 @@ func (n *Node) finishActivities(ctx context.Context) {
 	left := max(time.Until(began.Add(n.WorkerStopGrace())), 0)
 	ctx, cancel := context.WithTimeout(ctx, min(recordTimeout, left+recordOvertime))
 	defer cancel()
-	n.runner.AwaitResults(ctx)
-	if lost := n.runner.GiveUp(); lost > 0 {
+	n.hosts.Runner.AwaitResults(ctx)
+	if lost := n.hosts.Runner.GiveUp(); lost > 0 {
 		n.log.Warn("cut off activities; they run again, or fail if they run at most once", "activities", lost, "stop-grace", n.cfg.stopGrace())
 	}
 }
@@ -151,7 +152,7 @@ func (n *Node) awaitLocalFunctions(ctx context.Context, began time.Time) {
 // A node says that it stops before it asks. So of two that stop together, at least one learns of the other.
 // It reports whether the cluster has no majority without this node.
 func (n *Node) serveOthers(ctx context.Context, began time.Time) (needed bool) {
-	ctx, cancel := context.WithDeadline(ctx, latest(began.Add(n.WorkerStopGrace()+recordOvertime), time.Now().Add(describePatience)))
+	ctx, cancel := context.WithDeadline(ctx, latest(began.Add(n.WorkerStopGrace()+recordOvertime), time.Now().Add(manage.DescribePatience)))
 	defer cancel()
 	for logged := false; ; logged = true {
 		others, busy := n.tellLeaving(ctx), 0
@@ -181,7 +182,7 @@ func latest(a, b time.Time) time.Time {
 
 // tellLeaving tells all other nodes that this one stops. Those that do not answer in time are missing in the result.
 func (n *Node) tellLeaving(ctx context.Context) map[peer.NodeID]activities.PeerState {
-	ctx, cancel := context.WithTimeout(ctx, describePatience)
+	ctx, cancel := context.WithTimeout(ctx, manage.DescribePatience)
 	defer cancel()
 	var (
 		wg     sync.WaitGroup
@@ -190,7 +191,7 @@ func (n *Node) tellLeaving(ctx context.Context) map[peer.NodeID]activities.PeerS
 	)
 	for _, m := range n.members.Others() {
 		wg.Go(func() {
-			state, err := n.runner.TellLeaving(ctx, m.Name)
+			state, err := n.hosts.Runner.TellLeaving(ctx, m.Name)
 			if err != nil {
 				return
 			}
@@ -266,8 +267,8 @@ func (n *Node) shutdown() error {
 	for _, c := range n.closers {
 		errs = append(errs, c.Close())
 	}
-	if n.code.guard != nil {
-		errs = append(errs, n.code.guard.Close())
+	if n.code.Guard != nil {
+		errs = append(errs, n.code.Guard.Close())
 	}
 	if n.data != nil {
 		errs = append(errs, n.data.Close())

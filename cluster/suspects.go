@@ -17,7 +17,7 @@ import (
 func (n *Node) newWarden() *suspects.Warden {
 	return suspects.New(suspects.Config{
 		Self: n.self, Process: n.process, Program: programOf(n.cfg), FS: n.cfg.FS, Dir: n.cfg.DataDir,
-		InGo: func(work history.Work) bool { return n.nodesBind(n.boundAs(work)) },
+		InGo: func(work history.Work) bool { return n.hosts.NodesBind(n.hosts.BoundAs(work)) },
 		Own:  jobs.Activities(), OnWorker: n.runsOnWorker, Nodes: n.members.Names,
 		Leaders: func(yield func(suspects.Leader) bool) {
 			for _, l := range n.router.AllHere() {
@@ -26,11 +26,13 @@ func (n *Node) newWarden() *suspects.Warden {
 				}
 			}
 		},
-		WorkerProgram: n.goWorkerProgram, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
+		WorkerProgram: n.hosts.GoWorkerProgram, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 	})
 }
 
-func (n *Node) runsOnWorker(id leader.AttemptID) bool { return n.pool.Runs(id) || n.gateway.Runs(id) }
+func (n *Node) runsOnWorker(id leader.AttemptID) bool {
+	return n.hosts.Pool.Runs(id) || n.hosts.Gateway.Runs(id)
+}
 
 var heldActivityMetric = prometheus.NewDesc("reprise_activity_held",
 	"1 for an activity that is quarantined because it ends its process; at most 40 series. Without instance_id, all its attempts are quarantined.",

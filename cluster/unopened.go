@@ -82,13 +82,3 @@ func (n *Node) forgetUnopened(name peer.NodeID, process uint64) {
 		n.log.Warn("could not note that another node has opened its stores", "peer", name, "error", err)
 	}
 }
-
-// unopenedProblems returns what a node that does not answer has reported to any of the others.
-func unopenedProblems(name peer.NodeID, told map[peer.NodeID]*local.NodeInfo) []string {
-	for _, by := range slices.Sorted(maps.Keys(told)) {
-		if report, ok := told[by].Unopened[name]; ok {
-			return []string{"its stores do not open: " + report.Error}
-		}
-	}
-	return nil
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/news"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -59,8 +60,8 @@ func TestWireNames(t *testing.T) {
 		"unopened report": local.Unopened{},
 		"pulse":           news.SentForm(),
 		"replica request": local.ReplicaRequest{},
-		"cut request":     cutRequest{},
-		"cut answer":      cutAnswer{},
+		"cut request":     manage.CutRequest{},
+		"cut answer":      manage.CutAnswer{},
 		"layout":          layout.Layout{},
 	})
 	wiretest.CheckNames(t, inMsgpack, inJSON)

@@ -118,7 +118,7 @@ func TestKillTheNodeThatPolls(t *testing.T) {
 	}
 	start := func(i int) {
 		t.Helper()
-		if _, err := nodes["a"].StartInstance(ctx, leader.StartRequest{
+		if _, err := nodes["a"].Runs().StartInstance(ctx, leader.StartRequest{
 			Instance: instance(i), Execution: history.ExecutionID(fmt.Sprintf("%032x", i+1)), Name: runJob.Name(), Input: input,
 			Identity: leader.RequestIdentity{ID: fmt.Sprint("start", i), Sent: time.Now()},
 		}); err != nil {
@@ -157,7 +157,7 @@ func TestKillTheNodeThatPolls(t *testing.T) {
 	}
 	keys := map[string]bool{}
 	for i := range count {
-		got, err := by.Wait(ctx, leader.WaitRequest{Instance: instance(i), Ended: true, Payloads: true})
+		got, err := by.Runs().Wait(ctx, leader.WaitRequest{Instance: instance(i), Ended: true, Payloads: true})
 		var key string
 		if err == nil {
 			err = json.Unmarshal(got.Output, &key)

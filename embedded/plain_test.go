@@ -188,7 +188,7 @@ func TestPlainPayloadsCanBeAcceptedBeforeTheLevelRises(t *testing.T) {
 		return node
 	}
 	accept := func(node *embedded.Node) error {
-		return node.SetTaskHub(ctx, history.DefaultTaskHub, &history.HubSettings{AcceptPlain: true}, history.HubAcceptPlain)
+		return node.Hubs().SetTaskHub(ctx, history.DefaultTaskHub, &history.HubSettings{AcceptPlain: true}, history.HubAcceptPlain)
 	}
 	old := start(7)
 	if err := errors.Join(accept(old), old.Stop(ctx)); !errors.Is(err, cluster.ErrNeedsUpgrade) {
@@ -196,11 +196,11 @@ func TestPlainPayloadsCanBeAcceptedBeforeTheLevelRises(t *testing.T) {
 	}
 	node := start(8)
 	defer node.Stop(ctx)
-	if d, err := node.Describe(ctx); err != nil || d.FormatLevel != 7 {
+	if d, err := node.Admin().Describe(ctx); err != nil || d.FormatLevel != 7 {
 		t.Fatalf("the level is %d: %v", d.FormatLevel, err)
 	}
 	accepted := accept(node)
-	_, raised := node.UpgradeCluster(ctx)
+	_, raised := node.Admin().UpgradeCluster(ctx)
 	_, started := client.Run(ctx, dial(t, node.APIAddr()), greet, "a")
 	if err := errors.Join(accepted, raised, started); err != nil {
 		t.Error(err)

@@ -253,7 +253,7 @@ func (n *Node) start(first bool) error {
 // setRetention gives all task hubs the [Retention] of the test.
 func (n *Node) setRetention(ctx context.Context) error {
 	for deadline := time.Now().Add(failoverPatience); ; {
-		err := n.processOf(n.hosts[0]).node.SetTaskHub(ctx, "", &n.options.hub)
+		err := n.processOf(n.hosts[0]).node.Hubs().SetTaskHub(ctx, "", &n.options.hub)
 		if !errors.Is(err, cluster.ErrUnavailable) || time.Now().After(deadline) {
 			return err
 		}

@@ -95,7 +95,7 @@ func TestWorkersSpreadAndOutlastTheOnlyGivenNode(t *testing.T) {
 	}
 	at := func() map[string]int {
 		count := map[string]int{}
-		for _, w := range nodes[2].KnownWorkers(history.DefaultTaskHub) {
+		for _, w := range nodes[2].Hosts().KnownWorkers(history.DefaultTaskHub) {
 			count[w.Node]++
 		}
 		return count

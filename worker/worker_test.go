@@ -253,8 +253,8 @@ func TestAWorkerOutlastsItsToken(t *testing.T) {
 func TestOperatorsSeeAWorker(t *testing.T) {
 	node := startNode(t, cluster.Config{})
 	w := start(t, dial(t, node.APIAddr()), greetings(), worker.WithName("w1"), worker.WithLabels(map[string]string{"gpu": "yes"}), worker.WithActivities(3))
-	until(t, "the node knows it", func() bool { return w.Serving() == nil && len(node.KnownWorkers(history.DefaultTaskHub)) == 1 })
-	if got := node.KnownWorkers(history.DefaultTaskHub)[0]; got.Name != "w1" || got.Go.Labels["gpu"] != "yes" || got.Go.Program != "1" || got.Go.Release == "" || got.Limits[history.ActivityWork] != 3 {
+	until(t, "the node knows it", func() bool { return w.Serving() == nil && len(node.Hosts().KnownWorkers(history.DefaultTaskHub)) == 1 })
+	if got := node.Hosts().KnownWorkers(history.DefaultTaskHub)[0]; got.Name != "w1" || got.Go.Labels["gpu"] != "yes" || got.Go.Program != "1" || got.Go.Release == "" || got.Limits[history.ActivityWork] != 3 {
 		t.Errorf("%+v, %+v", got, got.Go)
 	}
 	registry := prometheus.NewPedanticRegistry()

@@ -23,7 +23,7 @@ func (h *Handler) heartbeat(ctx context.Context, c *call) (answer, error) {
 	if err = cmp.Or(err, c.checkPlain(history.Payload(body.Progress))); err != nil {
 		return answer{}, err
 	}
-	return answerAttempt(h.node.HeartbeatActivity(ctx, leader.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
+	return answerAttempt(h.node.Runs().HeartbeatActivity(ctx, leader.HeartbeatRequest{Token: token, Progress: history.Payload(body.Progress)}))
 }
 
 func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
@@ -52,7 +52,7 @@ func (h *Handler) writeStream(ctx context.Context, c *call) (answer, error) {
 	if err := c.checkPlain(req.Items...); err != nil {
 		return answer{}, err
 	}
-	return answerAttempt(h.node.WriteActivityStream(ctx, req))
+	return answerAttempt(h.node.Runs().WriteActivityStream(ctx, req))
 }
 
 // maxWriteBodyBytes refuses a body before it is split into items, which may take many times its size.

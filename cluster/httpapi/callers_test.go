@@ -54,7 +54,7 @@ func testUnnamedSignal(a api) {
 	a.want(`POST /entities/note/k?taskHub=unnamed "a"`, 202, "")
 	a.want(`POST /entities/note/k?taskHub=unnamed&op=write "b"`, 202, "")
 	a.poll("GET /entities/note/k?taskHub=unnamed", 200, `"b"`)
-	e := must(a.node.FailedSignals(a.t.Context(), cluster.FailedSignalsQuery{Hub: "unnamed"}))
+	e := must(a.node.Runs().FailedSignals(a.t.Context(), cluster.FailedSignalsQuery{Hub: "unnamed"}))
 	if len(e.Signals) != 1 || e.Signals[0].Operation != "" || !strings.Contains(e.Signals[0].Failure.Message, "no such operation") {
 		a.t.Errorf("the failed signals are %+v", e.Signals)
 	}
@@ -72,7 +72,7 @@ func testTraceHeaders(a api) {
 	want := history.Trace{Parent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", State: "a=1,b=2,c=3"}
 	a.want(`POST /orchestrators/shout/t?taskHub=traces&timeout=60 "a"`, 200, `"A"`,
 		"traceparent: "+want.Parent, "tracestate: ", "tracestate: a=1, b=2", "TraceState: c=3", "tracestate: c=3")
-	page := must(a.node.History(a.t.Context(), leader.HistoryRequest{Instance: leader.InstanceRef{Hub: "traces", ID: "t"}}))
+	page := must(a.node.Runs().History(a.t.Context(), leader.HistoryRequest{Instance: leader.InstanceRef{Hub: "traces", ID: "t"}}))
 	var got history.Trace
 	for _, e := range page.Events {
 		if started, ok := e.Body.(*history.ExecutionStarted); ok {

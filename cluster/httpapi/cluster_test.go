@@ -44,7 +44,7 @@ func testFailover(t *testing.T, nodes map[string]api) {
 	var victim string // it leads the instance
 	slot := history.SlotOf(history.DefaultTaskHub, "survivor")
 	for victim == "" {
-		for _, p := range must(nodes["n1"].node.Describe(t.Context())).Partitions {
+		for _, p := range must(nodes["n1"].node.Admin().Describe(t.Context())).Partitions {
 			if slices.ContainsFunc(p.Slots, func(r cluster.SlotRange) bool { return r.First <= slot && slot <= r.Last }) {
 				victim = p.Leader
 			}

@@ -27,6 +27,12 @@ type codeSource interface {
 	CountInstances(ctx context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error)
 }
 
+// nodeCode is the codeSource of a node.
+type nodeCode struct {
+	*cluster.Hosts
+	*cluster.Runs
+}
+
 // codeCheck finds the orchestrator that a start means, and refuses unknown ones. In doubt it accepts: the sender of
 // a webhook does not repeat a request after 400, but an instance can wait for its code.
 type codeCheck struct {

@@ -22,7 +22,7 @@ type entityStatus struct {
 }
 
 func (h *Handler) entity(ctx context.Context, c *call) (answer, error) {
-	e, err := h.node.Entity(ctx, leader.EntityStatusRequest{Entity: c.ref, State: true})
+	e, err := h.node.Runs().Entity(ctx, leader.EntityStatusRequest{Entity: c.ref, State: true})
 	if err == nil && !e.Exists {
 		err = leader.ErrNotFound
 	}
@@ -40,7 +40,7 @@ func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
 	if name := c.part("entityName"); name != "" {
 		q.Prefix = history.EntityID(name, "")
 	}
-	list, err := h.node.Entities(ctx, q)
+	list, err := h.node.Runs().Entities(ctx, q)
 	if err != nil {
 		return answer{}, fmt.Errorf("list entities: %w", err)
 	}
@@ -78,5 +78,5 @@ func (h *Handler) sendSignal(ctx context.Context, c *call, req leader.SignalRequ
 	if req.Identity, err = c.identity(history.KindEntityOperationSignaled, req.Operation); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Signal(ctx, req)
+	return accepted, h.node.Runs().Signal(ctx, req)
 }

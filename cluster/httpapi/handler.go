@@ -46,9 +46,9 @@ type Handler struct {
 
 // New returns the API of a node. The logger gets internal errors; nil is [slog.Default].
 func New(node *cluster.Node, log *slog.Logger) *Handler {
-	h := &Handler{node: node, log: cmp.Or(log, slog.Default()), code: codeCheck{node, workerPatience}}
+	h := &Handler{node: node, log: cmp.Or(log, slog.Default()), code: codeCheck{patience: workerPatience}}
 	if node != nil {
-		h.memory = node.MemoryBudget()
+		h.memory, h.code.source = node.MemoryBudget(), nodeCode{node.Hosts(), node.Runs()}
 	}
 	h.stopping, h.stop = context.WithCancel(context.Background())
 	return h
@@ -123,17 +123,17 @@ func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answe
 	defer func() { c.release() }()
 	if c.route.method == http.MethodPost {
 		if err := c.readBody(ctx, w, &h.memory); err != nil {
-			h.node.CountRefusal(c.ref.Hub, err)
+			h.node.Runs().CountRefusal(c.ref.Hub, err)
 			return answer{}, err
 		}
 	}
 	taken, err := intake.Call(&h.memory, c.kind(), len(c.body))
 	if err != nil {
-		h.node.CountRefusal(c.ref.Hub, err)
+		h.node.Runs().CountRefusal(c.ref.Hub, err)
 		return answer{}, err
 	}
 	defer h.memory.Calls.Give(taken)
-	c.admitted, c.out, c.refusesPlain = ctx, w, h.node.RefusesPlain
+	c.admitted, c.out, c.refusesPlain = ctx, w, h.node.Hosts().RefusesPlain
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	a, err := c.route.serve(h, ctx, c)
@@ -149,7 +149,7 @@ func (h *Handler) await(c *call, ref leader.InstanceRef, run leader.Run, limit t
 	ctx, cancel := context.WithTimeout(c.admitted, limit)
 	defer cancel()
 	defer context.AfterFunc(h.stopping, cancel)()
-	in, err := h.node.Wait(ctx, leader.WaitRequest{Instance: ref, Run: run, Ended: true, Payloads: true})
+	in, err := h.node.Runs().Wait(ctx, leader.WaitRequest{Instance: ref, Run: run, Ended: true, Payloads: true})
 	if err != nil && ctx.Err() == nil {
 		h.log.Debug("stopped waiting for an instance", "instance", ref, "error", err)
 	}

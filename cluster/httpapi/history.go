@@ -49,7 +49,7 @@ func (h *Handler) history(ctx context.Context, in leader.Instance, v view) ([]*e
 	taken := false
 	req := leader.HistoryRequest{Instance: in.Ref, Execution: in.Execution, Outline: !v.input && !v.results}
 	for more := true; more; more = req.FromEpisode != 0 {
-		p, err := h.node.History(ctx, req)
+		p, err := h.node.Runs().History(ctx, req)
 		if err != nil {
 			return nil, fmt.Errorf("read the history: %w", err)
 		}

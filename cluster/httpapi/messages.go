@@ -23,7 +23,7 @@ func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Raise(ctx, event)
+	return accepted, h.node.Runs().Raise(ctx, event)
 }
 
 // startAndRaise takes the event from the body, so that the URL can be that of a webhook.
@@ -44,10 +44,10 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 		return answer{}, err
 	}
 	start.Identity, start.Reuse, start.SameOrchestrator = event.Identity, replace, true
-	sent, err := h.node.Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
+	sent, err := h.node.Runs().Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
 	if errors.Is(err, leader.ErrExists) {
 		err = leader.ErrEnded
-		if in, unread := h.node.Status(ctx, leader.StatusRequest{Instance: start.Instance}); unread == nil { // else no advice
+		if in, unread := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: start.Instance}); unread == nil { // else no advice
 			err = fmt.Errorf("%w: %s", err, ended.Advice(in.Status, "a rewind", "replaceExisting="+in.Status.String()))
 		}
 	}

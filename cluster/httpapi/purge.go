@@ -23,7 +23,7 @@ type purged struct {
 }
 
 func (h *Handler) purge(ctx context.Context, c *call) (answer, error) {
-	n, err := h.node.Purge(ctx, leader.PurgeRequest{Instance: c.ref}, false)
+	n, err := h.node.Runs().Purge(ctx, leader.PurgeRequest{Instance: c.ref}, false)
 	return found(purged{Deleted: n}), err
 }
 
@@ -33,7 +33,7 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	result, err := purgejob.Run(ctx, h.node, purgejob.Request{
+	result, err := purgejob.Run(ctx, h.node.Repairs(), purgejob.Request{
 		Hub: c.ref.Hub, Filter: filter, Identity: leader.RequestIdentity{ID: newID(), Sent: time.Now()}, Execution: history.ExecutionID(newID()),
 		Wait: func(job leader.InstanceRef, matched int64) error {
 			c.about.Job = fmt.Sprintf("%s: %s %d instances", job.ID, history.Purge, matched)

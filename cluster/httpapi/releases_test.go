@@ -5,13 +5,13 @@ package httpapi_test
 func testWithdrawal(a api) {
 	a.want("POST /releases/%20/withdrawal", 400, "…")
 	a.want("POST /releases/shop%2Fv2%0A/withdrawal?taskHub=shop", 202, "")
-	if all := must(a.node.Releases(a.t.Context(), "shop")).All; len(all) != 1 || all[0].Release != "shop/v2" || !all[0].Withdrawn {
+	if all := must(a.node.Hubs().Releases(a.t.Context(), "shop")).All; len(all) != 1 || all[0].Release != "shop/v2" || !all[0].Withdrawn {
 		a.t.Errorf("after the withdrawal: %+v", all)
 	}
 	a.want("POST /releases/%20/move", 400, "…")
 	a.want("POST /releases/shop%2Fv2/move?taskHub=shop", 202, "")
 	a.want("DELETE /releases/shop%2Fv2/withdrawal?taskHub=shop", 202, "")
-	if all := must(a.node.Releases(a.t.Context(), "shop")).All; len(all) != 0 {
+	if all := must(a.node.Hubs().Releases(a.t.Context(), "shop")).All; len(all) != 0 {
 		a.t.Errorf("after its end: %+v", all)
 	}
 }

@@ -19,7 +19,7 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
+	return accepted, h.node.Repairs().Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
 }
 
 func (h *Handler) previewRewind(ctx context.Context, c *call) (answer, error) {
@@ -27,7 +27,7 @@ func (h *Handler) previewRewind(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	p, err := h.node.Preview(ctx, c.ref, change)
+	p, err := h.node.Repairs().Preview(ctx, c.ref, change)
 	body := rewindPreview{Refusal: p.Refusal, Consequences: p.Consequences, Incomplete: p.Incomplete}
 	if p.Plan != nil {
 		body.Plan = &plan{Plan: p.Plan}

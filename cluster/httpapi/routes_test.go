@@ -154,7 +154,7 @@ func testPayloads(a api) {
 	for id, c := range map[string]struct{ input, want string }{
 		"text": {"a {", `"a {"`}, "bytes": {"\xff\x00", `{"base64":"/wA="}`}, "number": {"12345678901234567890", "12345678901234567890"},
 	} {
-		must(a.node.StartInstance(a.t.Context(), leader.StartRequest{
+		must(a.node.Runs().StartInstance(a.t.Context(), leader.StartRequest{
 			Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}, Execution: "e", Name: "absent",
 			Input: history.Payload(c.input), Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
 		}))

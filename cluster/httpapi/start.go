@@ -27,7 +27,7 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	started, err := h.node.StartInstance(ctx, req)
+	started, err := h.node.Runs().StartInstance(ctx, req)
 	if err != nil {
 		return answer{}, err
 	}
@@ -67,7 +67,7 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	started, err := h.node.Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID())})
+	started, err := h.node.Repairs().Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID())})
 	if errors.Is(err, leader.ErrNotFound) { // Durable Functions answers 400 here
 		err = invalid("there is no such instance to restart")
 	}

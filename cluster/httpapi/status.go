@@ -67,7 +67,7 @@ func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
 		return answer{}, c.query.err
 	}
 	for range statusTries {
-		in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref, Payloads: true})
+		in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref, Payloads: true})
 		if err != nil {
 			return answer{}, err
 		}
@@ -122,7 +122,7 @@ func (h *Handler) listPage(ctx context.Context, c *call, showTags bool) (answer,
 			return page(all, ""), nil
 		}
 	}
-	list, err := h.node.Instances(ctx, q)
+	list, err := h.node.Runs().Instances(ctx, q)
 	if err == nil && list.Incomplete { // the answer has no place to say so
 		err = fmt.Errorf("%w: it still lists the orchestrations of an older release; try again in some minutes", cluster.ErrUnavailable)
 	}

@@ -14,13 +14,13 @@ func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref})
+	in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref})
 	if err != nil {
 		return answer{}, err
 	}
 	// A request that has failed may have left children, so its repetition ends them before it is refused.
 	if !in.Status.Ended() || in.Status == history.Terminated && req.Recurse {
-		if err := h.node.Terminate(ctx, req); err != nil {
+		if err := h.node.Runs().Terminate(ctx, req); err != nil {
 			return answer{}, err
 		}
 	}
@@ -38,14 +38,14 @@ func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Suspend(ctx, req)
+	return accepted, h.node.Runs().Suspend(ctx, req)
 }
 
 func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason()})
+	return accepted, h.node.Runs().Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason()})
 }
 
 func (c *call) reason() string { return c.query.text("reason") }
@@ -53,7 +53,7 @@ func (c *call) reason() string { return c.query.text("reason") }
 // refuseEnded returns [leader.ErrEnded] if the instance has ended. It may still end before the change
 // arrives; the leader then leaves it as it is.
 func (h *Handler) refuseEnded(ctx context.Context, c *call, except ...history.Status) error {
-	in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref})
+	in, err := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: c.ref})
 	if err == nil && in.Status.Ended() && !slices.Contains(except, in.Status) {
 		return endedError(in)
 	}

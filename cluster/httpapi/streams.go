@@ -14,7 +14,7 @@ import (
 )
 
 func (h *Handler) listStreams(ctx context.Context, c *call) (answer, error) {
-	all, err := h.node.Streams(ctx, leader.StreamsRequest{Instance: c.ref})
+	all, err := h.node.Runs().Streams(ctx, leader.StreamsRequest{Instance: c.ref})
 	return found(eventjson.StreamsOf(all)), err
 }
 
@@ -67,7 +67,7 @@ func (s *streamReader) page(ctx context.Context) (leader.StreamPage, error) {
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
 	}
-	return s.h.node.ReadStream(ctx, s.next)
+	return s.h.node.Runs().ReadStream(ctx, s.next)
 }
 
 // smallPageBytes is the size of a page that is covered by what every call counts.
@@ -99,7 +99,7 @@ func (s *streamReader) yieldAll(items []history.StreamItem, yield func(history.S
 func (s *streamReader) status(ctx context.Context) (history.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	in, err := s.h.node.Status(ctx, leader.StatusRequest{Instance: s.next.Instance, Run: s.next.Run})
+	in, err := s.h.node.Runs().Status(ctx, leader.StatusRequest{Instance: s.next.Instance, Run: s.next.Run})
 	return in.Status, err
 }
 

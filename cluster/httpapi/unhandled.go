@@ -18,7 +18,7 @@ func (h *Handler) listUnhandled(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	list, err := h.node.Unhandled(ctx, q)
+	list, err := h.node.Runs().Unhandled(ctx, q)
 	all := []eventjson.Unhandled{}
 	for _, u := range list.Signals {
 		all = append(all, eventjson.UnhandledOf(u))
@@ -40,10 +40,10 @@ func (h *Handler) dismissUnhandled(ctx context.Context, c *call) (answer, error)
 	}
 	c.about.Instance = string(q.Filter.ID)
 	for done := map[history.UnhandledKind]bool{}; ; {
-		list, err := h.node.Unhandled(ctx, q)
+		list, err := h.node.Runs().Unhandled(ctx, q)
 		for _, u := range list.Signals {
 			if err == nil && !done[u.Kind] {
-				done[u.Kind], err = true, h.node.DismissFailedSignals(ctx, leader.DismissRequest{
+				done[u.Kind], err = true, h.node.Runs().DismissFailedSignals(ctx, leader.DismissRequest{
 					Entity: leader.InstanceRef{Hub: q.Hub, ID: u.Entity}, Until: q.Filter.Until,
 					Checks: u.Kind == history.UnhandledCheck, Unread: u.Kind == history.UnhandledUnread,
 				})

@@ -17,11 +17,9 @@ import (
 	"github.com/reprise-run/reprise/why"
 )
 
-// Backend does requests, on whichever node the instance is. *cluster.Node implements it. It is
+// Backend does requests, on whichever node the instance is. The rooms of a node implement it. It is
 // safe for concurrent use. Errors are those of partition/leader, [cluster.ErrUnavailable] and
 // those of the context.
-//
-// Each new call adds a method. To change some methods, embed a *cluster.Node in your type.
 type Backend interface {
 	// Orchestrations.
 
@@ -208,5 +206,3 @@ type Backend interface {
 	// CountRefusal counts a call that the server has refused under load.
 	CountRefusal(history.TaskHub, error)
 }
-
-var _ Backend = (*cluster.Node)(nil)

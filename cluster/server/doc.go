@@ -5,7 +5,7 @@
 // has started.
 //
 // The package only translates between wire messages and the requests of partition/leader.
-// [Backend], which *cluster.Node implements, does the work. Package internal/wire translates events
+// [Backend], which the rooms of a node implement, does the work. Package internal/wire translates events
 // and failures, and status.go translates errors into codes.
 //
 // The server reads this metadata of a call:

@@ -91,7 +91,7 @@ func (n *network) serve(address string, m *member) *host { return n.serveWith(ad
 func (n *network) serveWith(address string, b Backend, m *member, c Config) *host {
 	h := n.listen(address)
 	c.Logger = slog.New(slog.DiscardHandler)
-	h.server, h.backend = New(b, c), m
+	h.server, h.backend = NewFor(b, c), m
 	go func() { _ = h.server.Serve(h.listener) }() // ends with kill
 	n.t.Cleanup(h.kill)
 	return h

@@ -407,7 +407,7 @@ func secured(t *testing.T, ca *authority, control *access.Control, b Backend) (*
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.cert)
 	l := bufconn.Listen(1 << 20)
-	s := New(b, Config{Access: control, Logger: slog.New(slog.DiscardHandler), TLS: &tls.Config{
+	s := NewFor(b, Config{Access: control, Logger: slog.New(slog.DiscardHandler), TLS: &tls.Config{
 		Certificates: []tls.Certificate{*ca.sign(t, "n1", certs.NodeURI("n1"))}, ClientCAs: pool, ClientAuth: tls.VerifyClientCertIfGiven,
 	}})
 	served := make(chan error, 1)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/oidc"
@@ -51,7 +50,7 @@ type Config struct {
 	// Ready returns an error while the node is not ready. The gRPC health service uses it.
 	// Nil: the node is always ready.
 	Ready func(context.Context) error
-	// Access decides who may do what. Nil: what the backend has, if it is a [cluster.Node]; otherwise
+	// Access decides who may do what. Nil: with [New], what the node has; with [NewFor],
 	// everybody may do everything.
 	Access *access.Control
 	// Private makes a port without an access file demand [access.Control.OwnToken] or a certificate. It is the text that
@@ -86,13 +85,10 @@ type Server struct {
 	stop     context.CancelFunc
 }
 
-// New returns a server for the backend.
-func New(b Backend, c Config) *Server {
+// NewFor returns a server for any backend, such as the fake of a test.
+func NewFor(b Backend, c Config) *Server {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
-	}
-	if node, ok := b.(*cluster.Node); ok && c.Access == nil {
-		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
 	s := &Server{backend: b, metrics: newMetrics(), access: c.Access, private: c.Private, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
 	s.memory, s.codec, s.inflating = b.MemoryBudget(), newCodec(), make(chan struct{}, 1)
@@ -102,7 +98,7 @@ func New(b Backend, c Config) *Server {
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	alive := keepalive.ServerParameters{MaxConnectionAge: connectionAge, Time: silence}
-	if node, ok := b.(*cluster.Node); c.NoKeepalive || ok && node.Dev() {
+	if c.NoKeepalive {
 		alive = keepalive.ServerParameters{Time: math.MaxInt64} // only this value also turns TCP's own timeout off
 	}
 	options := []grpc.ServerOption{

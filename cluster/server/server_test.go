@@ -108,7 +108,7 @@ func dialWith(t *testing.T, b Backend, c Config) (*Server, *grpc.ClientConn) {
 // dialAt serves a listener that gets its connections from memory.
 func dialAt(t *testing.T, b Backend, c Config, memory *bufconn.Listener, l net.Listener) (*Server, *grpc.ClientConn) {
 	t.Helper()
-	s := New(b, c)
+	s := NewFor(b, c)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	conn, err := grpc.NewClient("passthrough:///memory", grpc.WithTransportCredentials(insecure.NewCredentials()),

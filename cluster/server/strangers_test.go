@@ -130,7 +130,7 @@ func TestSilentConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(&fake{}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
+	s := NewFor(&fake{}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	defer func() {

@@ -45,7 +45,7 @@ func TestDrain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := server.New(&drainBackend{backend: &backend{}}, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(&drainBackend{backend: &backend{}}, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	defer s.Stop(t.Context())
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

@@ -63,7 +63,7 @@ func TestCallAndFailedSignalCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := outcomeBackend{&backend{}, make(chan leader.DismissRequest, 8)}
-	s := server.New(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

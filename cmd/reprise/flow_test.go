@@ -144,7 +144,7 @@ func (b oneProvider) ChangeLimiter(ctx context.Context, hub history.TaskHub, c h
 
 func serveProvider(t *testing.T) (*client.Client, chan history.LimiterChange) {
 	l, b := orPanic(net.Listen("tcp", "127.0.0.1:0")), oneProvider{&backend{}, make(chan history.LimiterChange, 1)}
-	s := server.New(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

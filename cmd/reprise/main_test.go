@@ -180,7 +180,7 @@ func serveBackend(t *testing.T, b server.Backend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := server.New(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

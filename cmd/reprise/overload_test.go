@@ -29,7 +29,7 @@ func TestStartUnderOverload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := server.New(overloadedCluster{&backend{}}, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(overloadedCluster{&backend{}}, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	c, err := client.Dial([]string{l.Addr().String()}, client.WithOverloadWait(0))

@@ -37,7 +37,7 @@ func TestStartManyWaitsForLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	hub := &busyHub{backend: &backend{started: make(chan leader.StartRequest, 16)}}
-	s := server.New(hub, server.Config{Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(hub, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

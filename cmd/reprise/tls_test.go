@@ -32,7 +32,7 @@ func TestOnlyOneSideUsesTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := server.New(new(backend), server.Config{Logger: slog.New(slog.DiscardHandler), TLS: node.Server(tls.VerifyClientCertIfGiven, "h2")})
+	s := server.NewFor(new(backend), server.Config{Logger: slog.New(slog.DiscardHandler), TLS: node.Server(tls.VerifyClientCertIfGiven, "h2")})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	defer s.Stop(t.Context())
 	got = try(t, "", "cluster", "--address", l.Addr().String())

@@ -41,7 +41,7 @@ func TestToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := server.New(&backend{}, server.Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
+	s := server.NewFor(&backend{}, server.Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())

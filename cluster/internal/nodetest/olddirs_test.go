@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 )
 
 var writeDataDirs = flag.String("write-datadirs", "", "write data directories with this code, as testdata/datadirs/`NAME`-stopped.zip and NAME-killed.zip")
@@ -123,6 +124,7 @@ func readDir(t *testing.T, dir string, oldRules bool) {
 type testNode struct {
 	*testing.T
 	*cluster.Node
+	wholenode.Rooms
 	client   *client.Client
 	server   *server.Server
 	again    bool        // it did not make its directory
@@ -144,6 +146,7 @@ func open(t *testing.T, dir string, again bool) *testNode {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.Rooms = wholenode.RoomsOf(n.Node)
 	n.server = server.New(n.Node, server.Config{Logger: log})
 	door := bufconn.Listen(1 << 20)
 	go func() { _ = n.server.Serve(door) }() // it ends with Stop

@@ -24,6 +24,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -75,6 +76,7 @@ func TestMain(m *testing.M) {
 // testNode is a node with its parts.
 type testNode struct {
 	*cluster.Node
+	wholenode.Rooms
 	inspect.Parts
 	self peer.NodeID
 }
@@ -84,6 +86,7 @@ func startTestNode(ctx context.Context, cfg cluster.Config, registry *reprise.Re
 	if n.Node, err = cluster.Start(inspect.Into(ctx, &n.Parts), cfg, registry); err != nil {
 		return nil, err
 	}
+	n.Rooms = wholenode.RoomsOf(n.Node)
 	return n, nil
 }
 

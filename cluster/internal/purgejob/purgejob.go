@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Cluster starts and describes jobs, as [cluster.Node] does.
+// Cluster starts and describes jobs, as [cluster.Repairs] does.
 type Cluster interface {
 	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
 	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error)

@@ -117,7 +117,7 @@ func (c *testCluster) awaitLeaders() {
 	c.must(c.nodes[0].Ready(c.t.Context()))
 	for range 60 {
 		time.Sleep(time.Second)
-		d, err := c.nodes[0].Describe(c.t.Context())
+		d, err := c.nodes[0].Admin().Describe(c.t.Context())
 		c.must(err)
 		if !slices.ContainsFunc(d.Partitions, unsettled) {
 			c.partitions = slices.DeleteFunc(d.Partitions, func(p cluster.PartitionDescription) bool { return p.ID == 0 })

@@ -15,7 +15,7 @@ import (
 var compilePebble = strings.Fields(`
 	cluster cluster/internal/activities cluster/httpapi cluster/internal/jobs cluster/server
 	cluster/internal/backups cluster/internal/control cluster/internal/family cluster/internal/inspect
-	cluster/internal/local cluster/internal/meters cluster/internal/route
+	cluster/internal/dispatch cluster/internal/manage cluster/internal/local cluster/internal/meters cluster/internal/route
 	cmd/reprise/internal/nodes embedded internal/journal internal/settings
 	partition/leader partition/leader/internal/state raftlog raftlog/internal/scrub`)
 

@@ -118,8 +118,8 @@ var bugs = []plantedBug{
 	{resendsCall, "partition/internal/rewind/objections.go",
 		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, OldRules}},
 
-	{"a rewind overlooks the other runs of its schedule", "cluster/rewind.go",
-		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, n.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
+	{"a rewind overlooks the other runs of its schedule", "cluster/internal/manage/rewind.go",
+		"send := func() error {", "if BUG { _, err := route.Rewind.Invoke(ctx, rp.router, req); return err }; send := func() error {", []Rule{runsTakeTurns}, features{Billing}},
 	{"a rewind or a fork overlooks a newer last result", "cluster/internal/scheduled/reopen.go",
 		"if avoidRepeats &&", "if !BUG && avoidRepeats &&", []Rule{billedOnce}, features{Billing, Accrues}},
 	{"the last result is that of the newest run", "client/schedules.go",

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -23,7 +24,7 @@ type Bug struct {
 	Disk func(vfs.FS) vfs.FS
 	// Crashed changes what a crash leaves on a disk. It is called with the process that
 	// crashed, while its memory can still be read.
-	Crashed func(process *cluster.Node, disk vfs.FS) error
+	Crashed func(process *wholenode.Node, disk vfs.FS) error
 	// Backup replaces a lost disk by a copy from the node's first crash, instead of an
 	// empty disk. Nodes notice that, unless Replica.TrustOldDisks is set.
 	Backup bool

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -304,7 +304,7 @@ func (lazyFile) SyncTo(int64) (bool, error) { return false, nil }
 
 // keepApplied writes the newest applied record of each replica beside an older state, as if
 // the two were not written together.
-func keepApplied(process *cluster.Node, disk vfs.FS) error {
+func keepApplied(process *wholenode.Node, disk vfs.FS) error {
 	const dir = "/data/raft/state"
 	found, err := pebble.Peek(dir, disk)
 	if err != nil || !found.Exists {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 )
 
 // drainTimeout is how long a drain may take to move the leaderships, and how long its undo may take.
@@ -43,7 +44,7 @@ func (m *nemesis) strikeDrain(ctx context.Context, s strike) error {
 		return err
 	}
 	name := string(s.victim.name)
-	err := m.insistOn(s.other, func(ctx context.Context, n *cluster.Node) error {
+	err := m.insistOn(s.other, func(ctx context.Context, n *wholenode.Node) error {
 		_, err := n.DrainNode(ctx, name)
 		return err
 	})
@@ -51,7 +52,7 @@ func (m *nemesis) strikeDrain(ctx context.Context, s strike) error {
 		err = m.checkDrained(ctx, s)
 	}
 	m.drains.node.Store(nil)
-	return errors.Join(err, m.insistOn(s.other, func(ctx context.Context, n *cluster.Node) error {
+	return errors.Join(err, m.insistOn(s.other, func(ctx context.Context, n *wholenode.Node) error {
 		_, err := n.UndoDrain(ctx, name)
 		return err
 	}))
@@ -83,7 +84,7 @@ func (m *nemesis) checkDrained(ctx context.Context, s strike) error {
 // awaitDrained waits until a node knows that it is drained, and other nodes lead all groups.
 func (m *nemesis) awaitDrained(victim *node) error {
 	name := string(victim.name)
-	return m.insistOn(victim, func(ctx context.Context, n *cluster.Node) error {
+	return m.insistOn(victim, func(ctx context.Context, n *wholenode.Node) error {
 		d, err := n.Describe(ctx)
 		if err != nil {
 			return err
@@ -102,7 +103,7 @@ func (m *nemesis) awaitDrained(victim *node) error {
 
 // insistOn repeats a call on a node until it succeeds, for at most drainTimeout. It outlasts the
 // life of the faults, because the last checks need all nodes.
-func (m *nemesis) insistOn(n *node, call func(context.Context, *cluster.Node) error) error {
+func (m *nemesis) insistOn(n *node, call func(context.Context, *wholenode.Node) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for {

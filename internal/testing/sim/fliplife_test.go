@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
@@ -219,7 +220,7 @@ func (f *flipLife) look(ctx context.Context) (s victimState) {
 	return s
 }
 
-func (f *flipLife) process() *cluster.Node { return f.running(f.index(f.victim)) }
+func (f *flipLife) process() *wholenode.Node { return f.running(f.index(f.victim)) }
 
 // await supervises the victim until a condition is true.
 func (f *flipLife) await(ctx context.Context, what string, is func() bool) error {

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -93,7 +93,7 @@ func (l *workload) liveThroughFreeze(o Options, book *ledger) (saved *backup, re
 // the keys of the activities whose results were recorded.
 func (c *client) holdFrozen(ctx context.Context, book *ledger) (saved *backup, recorded []string, err error) {
 	c.startSenders(ctx)
-	if err := c.insist(ctx, (*cluster.Node).FreezeCluster); err != nil {
+	if err := c.insist(ctx, (*wholenode.Node).FreezeCluster); err != nil {
 		return nil, nil, fmt.Errorf("freeze: %w", err)
 	}
 	begun := book.begun.Load()
@@ -103,7 +103,7 @@ func (c *client) holdFrozen(ctx context.Context, book *ledger) (saved *backup, r
 		}
 	}
 	saved = c.known()
-	if err := c.insist(ctx, func(n *cluster.Node, ctx context.Context) error { return saved.read(ctx, n) }); err != nil {
+	if err := c.insist(ctx, func(n *wholenode.Node, ctx context.Context) error { return saved.read(ctx, n) }); err != nil {
 		return nil, nil, fmt.Errorf("back up: %w", err)
 	}
 	for _, a := range saved.acked {
@@ -120,11 +120,11 @@ func (c *client) holdFrozen(ctx context.Context, book *ledger) (saved *backup, r
 	if more := book.begun.Load() - begun; more > 0 {
 		c.complain("G41: %d attempts began in a frozen cluster", more)
 	}
-	return saved, recorded, c.insist(ctx, (*cluster.Node).ThawCluster)
+	return saved, recorded, c.insist(ctx, (*wholenode.Node).ThawCluster)
 }
 
 // expectRefusal sends a new change to a frozen cluster. It returns an error if there is no clear answer.
-func (c *client) expectRefusal(n *cluster.Node, ctx context.Context) error {
+func (c *client) expectRefusal(n *wholenode.Node, ctx context.Context) error {
 	req := leader.SignalRequest{Entity: counterOf(1000 + c.serial), Operation: count.Name(), Input: history.Payload("1"), Identity: c.identity()}
 	req.Identity.Sent = time.Now()
 	switch err := n.Signal(ctx, req); {
@@ -137,7 +137,7 @@ func (c *client) expectRefusal(n *cluster.Node, ctx context.Context) error {
 }
 
 // insist calls random nodes until one succeeds, or ctx ends.
-func (c *client) insist(ctx context.Context, call func(*cluster.Node, context.Context) error) (err error) {
+func (c *client) insist(ctx context.Context, call func(*wholenode.Node, context.Context) error) (err error) {
 	for pause(ctx, 100*time.Millisecond) {
 		if n := c.world.running(c.rng.IntN(len(c.world.nodes))); n != nil {
 			attempt, cancel := context.WithTimeout(ctx, 10*time.Second)

@@ -23,7 +23,7 @@ type port struct {
 func (w *World) dial(ctx context.Context, n *node) (net.Conn, error) {
 	w.mu.Lock()
 	if n.process != nil && n.port == nil {
-		p := &port{server.New(n.process, server.Config{Logger: w.logger}), bufconn.Listen(64 << 10)}
+		p := &port{server.New(n.process.Node, server.Config{Logger: w.logger}), bufconn.Listen(64 << 10)}
 		n.port = p
 		w.ended.Go(func() {
 			if err := p.server.Serve(numberingListener{p.listener, &w.connections}); err != nil {

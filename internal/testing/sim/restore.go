@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/rowpage"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -80,7 +81,7 @@ func (l *workload) known() *backup {
 }
 
 // read reads the state from the cluster, and the changes since base.
-func (b *backup) read(ctx context.Context, n *cluster.Node, base ...cluster.CutPartition) error {
+func (b *backup) read(ctx context.Context, n *wholenode.Node, base ...cluster.CutPartition) error {
 	cut, err := n.BeginBackup(ctx)
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (b *backup) read(ctx context.Context, n *cluster.Node, base ...cluster.CutP
 }
 
 // readPages returns the pages of a partition; nil if changes are wanted, and the node does not know them.
-func readPages(ctx context.Context, n *cluster.Node, next cluster.BackupRead) (pages [][]byte, err error) {
+func readPages(ctx context.Context, n *wholenode.Node, next cluster.BackupRead) (pages [][]byte, err error) {
 	for more := true; more; {
 		page, err := n.ReadBackup(ctx, next)
 		if err != nil || next.Since != nil && !page.Changes {
@@ -249,7 +250,7 @@ func (w *World) strikeWithoutRest(ctx context.Context) error {
 }
 
 // endPause resumes a restored cluster after a while. No activity may have added an effect meanwhile (G33).
-func endPause(n *cluster.Node, book *ledger, effects int) error {
+func endPause(n *wholenode.Node, book *ledger, effects int) error {
 	time.Sleep(20 * time.Second) // the other nodes join, and begin to lead
 	if more := book.countEffects() - effects; more > 0 {
 		return fmt.Errorf("activities had %d effects in a paused cluster", more)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -75,7 +75,7 @@ func (l *workload) violations(p uint32) ([]partition.Violation, error) {
 
 // holders returns the nodes that have a replica of a partition. If there are more than three nodes, some
 // have none.
-func (l *workload) holders(p uint32) (all []*cluster.Node, names []string, err error) {
+func (l *workload) holders(p uint32) (all []*wholenode.Node, names []string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	d, err := l.world.running(0).Describe(ctx)
@@ -183,7 +183,7 @@ func (l *workload) unsettledLane() (string, error) {
 }
 
 // dump returns all keys and values of a partition on a node.
-func dump(n *cluster.Node, p uint32) ([]byte, error) {
+func dump(n *wholenode.Node, p uint32) ([]byte, error) {
 	from := binary.BigEndian.AppendUint32(nil, p)
 	to := binary.BigEndian.AppendUint32(nil, p+1)
 	var all []byte

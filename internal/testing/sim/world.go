@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/wholenode"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -90,7 +91,7 @@ type node struct {
 	disk    *vfs.MemFS
 	backup  *vfs.MemFS // from the first crash
 	clock   wallClock
-	process *cluster.Node
+	process *wholenode.Node
 	port    *port // nil until a worker connects to the process
 	level   int   // the newest format level that the process knows
 	oldCode bool  // it has the old release of the user's code; see [journalCode]
@@ -219,7 +220,7 @@ func (w *World) start(n *node) error {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	w.mu.Lock()
-	n.process = process
+	n.process = wholenode.Of(process)
 	w.mu.Unlock()
 	return nil
 }
@@ -273,7 +274,7 @@ func (w *World) loseDisk(n *node) {
 }
 
 // putAway stops a process that is already cut off from the network.
-func (w *World) putAway(process *cluster.Node) {
+func (w *World) putAway(process *wholenode.Node) {
 	w.mu.Lock()
 	w.stales += process.StaleRejected()
 	w.mu.Unlock()
@@ -304,7 +305,7 @@ func (w *World) stop(n *node) error {
 }
 
 // running returns the process of a node, or nil. Any goroutine may call it.
-func (w *World) running(i int) *cluster.Node {
+func (w *World) running(i int) *wholenode.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.nodes[i].process

@@ -99,7 +99,7 @@ func runEmbedded(ctx context.Context, spec Spec, cfg cluster.Config, registry *r
 
 func serveReports(spec Spec, node *cluster.Node) {
 	Serve(spec, func(r *http.Request) (any, error) {
-		description, err := node.Describe(r.Context())
+		description, err := node.Admin().Describe(r.Context())
 		return NodeReport{node.Stats(), description}, err
 	}, nil)
 }

@@ -1,0 +1,185 @@
+package dispatch
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/executor"
+	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Code is the user's code that this process binds.
+type Code struct {
+	*executor.Orchestrators
+	activities *executor.Activities
+	entities   *executor.Entities
+	Registry   *reprise.Registry
+	Build      string                            // cluster.Config.Program, or else a hash of the executable
+	Guard      *crashes.Guard                    // nil until the data directory is open
+	Program    string                            // as the guard knows it
+	EntityCode string                            // see [local.NodeInfo]
+	Shapes     map[string]uint64                 // likewise
+	Inputs     history.Inputs                    // likewise
+	reasons    atomic.Pointer[map[string]string] // see [Code.Withheld]
+	anyYielded atomic.Bool                       // spares each step a look at yielded
+	yielded    sync.Map                          // of history.Work without a version; see [Hosts.YieldSamples]
+}
+
+// NewCode returns the code of a registry. options.Release identifies the program.
+func NewCode(registry *reprise.Registry, options executor.Options) *Code {
+	c := &Code{
+		Orchestrators: executor.NewOrchestrators(registry, options),
+		activities:    executor.NewActivities(registry, options),
+		entities:      executor.NewEntities(registry, options),
+		Registry:      registry,
+		Build:         options.Release,
+	}
+	c.reasons.Store(&map[string]string{})
+	c.Shapes, c.Inputs = registry.EntityShapes(), registry.Inputs()
+	c.EntityCode = local.CodeID(c.Build, xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
+	return c
+}
+
+// Orchestrations returns the names of the orchestrators that are bound and not withheld, sorted.
+func (c *Code) Orchestrations() []string {
+	return slices.DeleteFunc(c.Registry.Orchestrators(), c.withholds)
+}
+
+// Versions returns their versions as "name@version", sorted.
+func (c *Code) Versions() []string {
+	return slices.DeleteFunc(c.Registry.Versions(), func(v string) bool { return c.withholds(v[:strings.LastIndex(v, "@")]) })
+}
+
+// Activities returns the names of the activities that are bound, sorted.
+func (c *Code) Activities() []string { return c.activities.Names() }
+
+// Entities returns the names of the entities that are bound and not withheld, sorted.
+func (c *Code) Entities() []string {
+	return slices.DeleteFunc(c.entities.Names(), func(name string) bool { return c.withholds("@" + name) })
+}
+
+// operations returns their operations as "entity@operation".
+func (c *Code) operations() (all []string) {
+	for _, name := range c.Entities() {
+		entity, _ := c.Registry.Entity(name)
+		for _, operation := range entity.Operations() {
+			all = append(all, name+"@"+operation)
+		}
+	}
+	return all
+}
+
+// Limits returns the limits of an activity.
+func (c *Code) Limits(activity string) reprise.ActivityLimits { return c.Registry.Limits(activity) }
+
+// Binds reports whether an activity is bound.
+func (c *Code) Binds(activity string) bool {
+	_, ok := c.Registry.Activity(activity)
+	return ok
+}
+
+// Start starts an attempt of an activity.
+func (c *Code) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
+	c.activities.Start(ctx, task, beat, ended)
+}
+
+// Abandoned returns how many functions of activities run on after their attempt.
+func (c *Code) Abandoned() int { return c.activities.Abandoned() + c.AbandonedLocals() }
+
+// Operations implements [leader.EntityExecutor].
+func (c *Code) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+	if c.withholds("@" + req.Name) {
+		return history.Batch{}, leader.ErrWithheld
+	}
+	return c.guardedOperations(ctx, req)
+}
+
+// Close waits until no user code runs any more that cannot be stopped, or ctx is done.
+func (c *Code) Close(ctx context.Context) error {
+	return errors.Join(c.Orchestrators.Close(ctx), c.entities.Close(ctx))
+}
+
+// Hash returns a hash of all names that the process binds and does not withhold.
+func (c *Code) Hash() uint64 {
+	h := xxhash.New()
+	for _, names := range [][]string{c.Orchestrations(), c.Activities(), c.Versions(), c.Entities(), c.operations()} {
+		names = slices.Sorted(slices.Values(names))
+		var count [8]byte
+		binary.BigEndian.PutUint64(count[:], uint64(len(names)))
+		_, _ = h.Write(count[:]) // a hash does not fail
+		for _, name := range names {
+			_, _ = h.WriteString(name + "\x00") // likewise
+		}
+	}
+	return h.Sum64()
+}
+
+// A node withholds an orchestrator that has not passed [preflight]: it acts as if it did not bind the name.
+// Its leaders then run the episodes on other nodes. It does the same with an entity, under the name "@name".
+
+// Withheld returns the reasons for which orchestrators are withheld, by name. The map is a snapshot,
+// and callers must not change it.
+func (c *Code) Withheld() map[string]string { return *c.reasons.Load() }
+
+// withholds reports whether an orchestrator is withheld.
+func (c *Code) withholds(name string) bool { return c.Withheld()[name] != "" }
+
+// withhold withholds an orchestrator, and release ends that. Only one goroutine may call the two.
+func (c *Code) withhold(name, reason string) {
+	next := maps.Clone(c.Withheld())
+	next[name] = reason
+	c.reasons.Store(&next)
+}
+
+func (c *Code) release(name string) {
+	next := maps.Clone(c.Withheld())
+	delete(next, name)
+	c.reasons.Store(&next)
+}
+
+// DescribeWithheld says for each withheld orchestrator why the node does not run it.
+func (c *Code) DescribeWithheld() (all []string) {
+	reasons := c.Withheld()
+	for _, name := range slices.Sorted(maps.Keys(reasons)) {
+		all = append(all, reason.NotPassed(name, reasons[name]))
+	}
+	return all
+}
+
+// Episode implements [leader.Executor].
+func (c *Code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+	if c.withholds(req.Name) {
+		return history.Episode{}, leader.ErrWithheld
+	}
+	if c.HasYielded(history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name}) {
+		return history.Episode{}, leader.ErrUnbound
+	}
+	if !c.Guard.Watches() { // with the large frame of guardedEpisode, the stack would have to grow
+		return c.Orchestrators.Episode(ctx, req)
+	}
+	return c.guardedEpisode(ctx, req)
+}
+
+// Query implements [leader.Executor].
+func (c *Code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
+	if c.withholds(q.Execution.Name) {
+		return leader.QueryAnswer{}, leader.ErrWithheld
+	}
+	if c.HasYielded(history.Work{Hub: q.Execution.Key.Hub, Kind: history.OrchestratorWork, Name: q.Execution.Name}) {
+		return leader.QueryAnswer{}, leader.ErrUnbound
+	}
+	return c.guardedQuery(ctx, q)
+}

@@ -1,0 +1,83 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// FailedSignalsQuery selects failed signals of a task hub, and a page of them.
+type FailedSignalsQuery struct {
+	Hub history.TaskHub
+	// Prefix selects entities by the beginning of their IDs.
+	Prefix history.InstanceID
+	// Token is the one of the page before; empty for the first page.
+	Token string
+	// Events lists the dropped events instead.
+	Events bool
+
+	unread, exact bool // as in [leader.FailedSignalsRequest]
+}
+
+// FailedSignalsList is a page of the answer, by partition and entity. The signals of one entity come together,
+// the newest first.
+type FailedSignalsList struct {
+	Signals []history.FailedSignal
+	// Token asks for the next page, which may be empty. The last page has no token.
+	Token string
+}
+
+// FailedSignals lists the kept signals whose operations have failed.
+func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list FailedSignalsList, err error) {
+	at, err := rs.parseToken(q.Token)
+	if err != nil {
+		return list, err
+	}
+	parts, err := rs.listedPartitions()
+	if err != nil {
+		return list, err
+	}
+	size := 0
+	only, known := rs.router.PartitionOf(leader.InstanceRef{Hub: q.Hub, ID: q.Prefix})
+	for _, p := range parts { // by ID
+		if p.ID < at.partition || q.exact && known && p.ID != only {
+			continue
+		}
+		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix, Events: q.Events, Unread: q.unread, Exact: q.exact}
+		if p.ID == at.partition {
+			req.After = at.after
+		}
+		if len(list.Signals) >= entitiesPage || size >= listBytes {
+			list.Token = rs.formatToken(token{partition: p.ID})
+			break
+		}
+		page, err := route.FailedSignals.Read(ctx, rs.router, req)
+		if err != nil {
+			return FailedSignalsList{}, fmt.Errorf("list failed signals of partition %d: %w", p.ID, err)
+		}
+		list.Signals = append(list.Signals, page.Signals...)
+		if page.Next != "" {
+			list.Token = rs.formatToken(token{p.ID, page.Next})
+			break
+		}
+		for _, f := range page.Signals {
+			size += len(f.Input) + f.Failure.Bytes()
+		}
+	}
+	return list, nil
+}
+
+// DismissFailedSignals deletes the signals of an entity that failed up to a time, or the dropped events for the ID
+// of an orchestration. It returns when that is committed.
+// Errors: [rpc.ErrUnavailable], [local.ErrNeedsUpgrade], [leader.ErrInvalid].
+func (rs *Runs) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
+	if req.Unread && rs.layouts.FormatLevel() < history.UnhandledLevel {
+		return fmt.Errorf("%w before it can dismiss unread events", local.ErrNeedsUpgrade)
+	}
+	_, err := route.Dismiss.Invoke(ctx, rs.router, req)
+	return err
+}

@@ -1,0 +1,96 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/control"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// ErrThawed is the error of a call that waits for a freeze which somebody has ended.
+var ErrThawed = errors.New("somebody has thawed the cluster")
+
+// FreezeCluster brings the cluster to a standstill, and waits for that. The cluster refuses changes with
+// leader.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts
+// until [Admin.ThawCluster]. Errors: [ErrThawed], [rpc.ErrUnavailable].
+func (ad *Admin) FreezeCluster(ctx context.Context) error {
+	version, err := ad.BeginFreeze(ctx)
+	if err != nil {
+		return err
+	}
+	for reason := "no partition has answered"; ; {
+		waitsFor, err := ad.FreezeWaitsFor(ctx, version)
+		if len(waitsFor) == 0 {
+			return err
+		}
+		if ctx.Err() == nil {
+			reason = waitsFor[0]
+		}
+		if !chans.Sleep(ctx, control.FreezePause) {
+			return fmt.Errorf("wait for the freeze: %s: %w", reason, ctx.Err())
+		}
+	}
+}
+
+// BeginFreeze is [Admin.FreezeCluster] without the wait. It returns the version of a layout that has the freeze.
+func (ad *Admin) BeginFreeze(ctx context.Context) (version uint64, err error) {
+	return ad.setFreeze(ctx, false)
+}
+
+// FreezeWaitsFor says why the cluster does not stand still yet; nothing if it does. version is that of a layout which
+// has the freeze. Errors: [ErrThawed], [rpc.ErrUnavailable].
+func (ad *Admin) FreezeWaitsFor(ctx context.Context, version uint64) ([]string, error) {
+	if err := ad.router.AwaitLayout(ctx); err != nil {
+		return nil, err
+	}
+	l := ad.layouts.Current()
+	switch {
+	case l.Version < version:
+		return []string{fmt.Sprintf("%s has not heard of the freeze", ad.self)}, nil
+	case l.Freeze.Stage == freeze.Thawed:
+		return nil, ErrThawed
+	}
+	waitsFor := ad.control.SpreadFreeze(ctx, l)
+	if len(waitsFor) == 0 && l.Freeze.Stage != freeze.Frozen {
+		return []string{"the system group records that the work has ended"}, nil
+	}
+	return waitsFor, nil
+}
+
+// ThawCluster ends a freeze, also one that is not complete. It changes nothing if there is none.
+// Errors: [rpc.ErrUnavailable].
+func (ad *Admin) ThawCluster(ctx context.Context) error {
+	_, err := ad.setFreeze(ctx, true)
+	return err
+}
+
+func (ad *Admin) setFreeze(ctx context.Context, thaw bool) (version uint64, err error) {
+	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) (err error) {
+		if err = ad.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {
+			err = ad.control.Joiner.FetchLayout(ctx, to)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: by way of %s: %w", rpc.ErrUnavailable, to, err)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	// The caller's next request must not overtake gossip. Partitions that do not answer learn it from their nodes.
+	l := ad.layouts.Current()
+	switch waitsFor := ad.control.SpreadFreeze(ctx, l); {
+	case !thaw:
+		ad.log.Info("began to freeze the cluster", "waits_for", waitsFor)
+	case len(waitsFor) > 0:
+		return 0, fmt.Errorf("%w: the thaw has begun, but %s", rpc.ErrUnavailable, waitsFor[0])
+	default:
+		ad.log.Info("thawed the cluster")
+	}
+	return l.Version, nil
+}

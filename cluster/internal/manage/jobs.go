@@ -1,0 +1,270 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// ErrUnconfirmed: a filter matches more instances than the caller has confirmed. Nothing was done.
+var ErrUnconfirmed = errors.New("the change is not confirmed")
+
+// Unconfirmed is how many instances a job may change without [JobRequest].Confirmed or Expected.
+const Unconfirmed = 100
+
+// JobRequest starts a job.
+type JobRequest struct {
+	ID        history.InstanceID
+	Execution history.ExecutionID // chosen by the node that took the request
+	Hub       history.TaskHub
+	Filter    history.Filter
+	Change    history.Change
+	Caller    string // who asks for it, for people
+	// Confirmed lets the job change any number of instances, Expected exactly this number; below 0: none.
+	// 0: the caller expects no number in particular.
+	Confirmed bool
+	Expected  int64
+	Identity  leader.RequestIdentity
+}
+
+// StartJob starts a job that changes all instances that match a filter now. It returns how many these
+// are. A repeated request starts no second job, because it has the same ID.
+// Errors: [ErrUnconfirmed], [local.ErrNeedsUpgrade] if not all orchestrations are in the lists yet, and those
+// of [Runs.Instances] and [Runs.StartInstance].
+func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, err error) {
+	if known, err := rp.Job(ctx, r.Hub, r.ID); err == nil || !errors.Is(err, leader.ErrNotFound) {
+		return known.Matched, err // an earlier attempt of this request has started it
+	}
+	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
+		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+	}
+	if err := rp.checkChoice(ctx, r.Change.Undone, r.Change.Guard); err != nil {
+		return 0, err
+	}
+	if actions.Of(r.Change.Action).Activities {
+		if rp.layouts.FormatLevel() < history.RepairLevel {
+			return 0, fmt.Errorf("%w before a job can %s activities", local.ErrNeedsUpgrade, r.Change.Action)
+		}
+		wait, _ := history.ParseWait(r.Filter.WaitsFor) // Fitting has checked it
+		r.Change.Activity = wait.Target
+	}
+	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
+		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
+	}
+	r.Change = rp.runs.atLevel(withGuard(r.Change)) // a node of the previous release may run the job
+	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
+	if err != nil {
+		return 0, err
+	}
+	switch matched = counts.Groups[""]; {
+	case counts.Incomplete: // the job would pass over the others, and say that everything is done
+		return matched, fmt.Errorf("%w to end: it still looks for the orchestrations of the older release; try again in a few minutes", local.ErrNeedsUpgrade)
+	case r.Expected != 0 && matched != max(r.Expected, 0):
+		return matched, fmt.Errorf("%w: %d instances match, and %d were expected", ErrUnconfirmed, matched, max(r.Expected, 0))
+	case r.Expected == 0 && !r.Confirmed && matched > Unconfirmed:
+		return matched, fmt.Errorf("%w: %d instances match, which is more than %d", ErrUnconfirmed, matched, Unconfirmed)
+	}
+	start, err := jobs.Start(r.ID, r.Execution, jobs.Job{Hub: r.Hub, Filter: r.Filter, Change: r.Change, Matched: matched, Caller: r.Caller}, r.Identity)
+	if err != nil {
+		return matched, err
+	}
+	_, err = rp.runs.StartInstance(ctx, start)
+	return matched, err
+}
+
+// Job is a bulk job with its progress.
+type Job = jobs.View
+
+// Job describes a job of a task hub. Error: [leader.ErrNotFound].
+func (rp *Repairs) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (Job, error) {
+	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
+	if err == nil && !jobs.Belongs(in, hub) {
+		err = leader.ErrNotFound
+	}
+	if err != nil {
+		return Job{}, err
+	}
+	return jobs.Describe(in)
+}
+
+// Jobs lists the jobs of a task hub, the newest first. cursor is that of the page before.
+func (rp *Repairs) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []Job, next string, err error) {
+	list, err := rp.runs.Instances(ctx, InstancesQuery{Hub: jobs.Hub, Filter: jobs.OfHub(hub), Payloads: true, Cursor: cursor})
+	if err != nil {
+		return nil, "", err
+	}
+	for _, in := range list.Instances {
+		v, err := jobs.Describe(*in)
+		if err != nil {
+			return nil, "", err
+		}
+		all = append(all, v)
+	}
+	return all, list.Cursor, nil
+}
+
+// CancelJob ends a job before its next page. What it has changed stays changed.
+func (rp *Repairs) CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error {
+	if _, err := rp.Job(ctx, hub, id); err != nil {
+		return err
+	}
+	return rp.runs.Cancel(ctx, leader.CancelRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Identity: identity})
+}
+
+// JobRunner implements [jobs.Cluster].
+type JobRunner struct{ repairs *Repairs }
+
+// Use must be called before a job runs. The registry of a node needs the runner before the rooms exist.
+func (r *JobRunner) Use(repairs *Repairs) { r.repairs = repairs }
+
+func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
+	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
+	if err == nil && j.Change.Action == history.Rewind {
+		list.Instances, err = r.repairs.trees.LeaveToParents(ctx, r.bulkRewind(reprise.Attempt(ctx).Instance, j), list.Instances)
+	}
+	for _, in := range list.Instances {
+		ids = append(ids, in.Ref.ID)
+	}
+	return ids, list.Cursor, err
+}
+
+func (r *JobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.InstanceID) (still []history.InstanceID, _ error) {
+	for _, id := range ids {
+		matches := false
+		in, err := r.repairs.runs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: j.Hub, ID: id}})
+		if err == nil {
+			matches, err = r.repairs.trees.Matches(ctx, j.Filter, &in)
+		}
+		if family.UnlessGone(err) != nil {
+			return nil, fmt.Errorf("check whether %q still matches: %w", id, err)
+		}
+		if matches {
+			still = append(still, id)
+		}
+	}
+	return still, nil
+}
+
+// changeTimeout is how long a job waits for one instance, before it tries again.
+const changeTimeout = 30 * time.Second
+
+func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
+	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref leader.InstanceRef) ([]history.InstanceID, error) {
+		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+		defer cancel()
+		plan, err := r.repairs.planRewind(ctx, ref, j.Change.Undone, withGuard(j.Change).Guard)
+		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
+			return nil, err
+		}
+		return append(plan.Reached, plan.KeptFailed...), nil // the job reports any other error when it comes to this instance
+	}}
+}
+
+// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance needs no rewind of its own any more.
+func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref leader.InstanceRef, refusal error) error {
+	in, err := r.repairs.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err != nil {
+		return err
+	}
+	if !preview.Fits(c, leader.Forecast{Instance: in}) {
+		return jobs.ErrSkipped
+	}
+	follows, err := r.repairs.trees.ParentWentFirst(ctx, in)
+	if follows {
+		return jobs.ErrSkipped
+	}
+	return cmp.Or(err, refusal)
+}
+
+// change does to one instance what a job does to many, except for a purge.
+func (rp *Repairs) change(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) (err error) {
+	switch c.Action {
+	case history.Cancel:
+		return rp.runs.Cancel(ctx, leader.CancelRequest{Instance: of, Reason: c.Reason, Identity: who})
+	case history.Terminate:
+		var reason history.Payload
+		if c.Reason != "" {
+			if reason, err = json.Marshal(c.Reason); err != nil {
+				return fmt.Errorf("encode the reason: %w", err)
+			}
+		}
+		return rp.runs.Terminate(ctx, leader.TerminateRequest{Instance: of, Reason: reason, Recurse: c.Recursive, Identity: who})
+	case history.Suspend:
+		return rp.runs.Suspend(ctx, leader.SuspendRequest{Instance: of, Reason: c.Reason, Recurse: c.Recursive, Identity: who})
+	case history.Resume:
+		return rp.runs.Resume(ctx, leader.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
+	case history.Rewind:
+		return rp.Rewind(ctx, leader.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
+	case history.Restart:
+		execution := history.ExecutionID(who.ID) // the same if the request is repeated
+		as := of.ID
+		if c.NewIDs {
+			as = history.InstanceID(execution)
+		}
+		_, err = rp.Restart(ctx, RestartRequest{Instance: of, As: as, Execution: execution, Identity: who})
+		return err
+	case history.LetFail:
+		return rp.LetFail(ctx, leader.LetFailRequest{Instance: of, Identity: who})
+	case history.RetryNow, history.Resolve:
+		return rp.repairActivities(ctx, c, of, who)
+	case history.Raise:
+		return rp.runs.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: c.Data, Identity: who})
+	}
+	return fmt.Errorf("%w: %w", leader.ErrInvalid, c.Validate()) // a job of a newer release
+}
+
+func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
+	identity.ByActivity = true
+	timeout := changeTimeout
+	if c.Recursive { // another attempt would walk and search the tree from its beginning
+		timeout = 10 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c.Action == history.Purge {
+		purged, err := r.repairs.runs.Purge(ctx, leader.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)
+		if err != nil {
+			return purged, jobError(ctx, err)
+		}
+		return purged - 1, nil
+	}
+	err = r.repairs.change(ctx, c, instance, identity)
+	for after, refused := retryAfter(err); refused && ctx.Err() == nil; after, refused = retryAfter(err) {
+		select {
+		case <-time.After(after):
+			err = r.repairs.change(ctx, c, instance, identity)
+		case <-ctx.Done():
+		}
+	}
+	if errors.Is(err, leader.ErrNotRewindable) {
+		err = r.refusedRewind(ctx, c, instance, err)
+	}
+	return 0, jobError(ctx, err)
+}
+
+// jobError says what the error of a change means for a job.
+func jobError(ctx context.Context, err error) error {
+	switch {
+	case errors.As(err, new(*scheduleError)): // the instance still needs the change, so it is not just skipped
+	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale),
+		errors.Is(err, leader.ErrSuspendedAbove):
+		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
+	case errors.Is(err, rpc.ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
+		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), errors.Is(err, leader.ErrNoSpace), ctx.Err() != nil && err != nil:
+		return fmt.Errorf("%w: %w", jobs.ErrAgain, err)
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Preview says what a change would do to an orchestration, or a purge or a let-fail to an entity. It changes
+// nothing. An event needs no name yet. Errors: [leader.ErrNotFound], [leader.ErrInvalid].
+func (rp *Repairs) Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error) {
+	if err := validatePreview(c); err != nil {
+		return history.Preview{}, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+	}
+	c = withGuard(c)
+	if ref.ID.IsEntity() && c.Action == history.Purge {
+		return rp.previewEntityPurge(ctx, ref)
+	}
+	if ref.ID.IsEntity() && c.Action == history.LetFail {
+		return rp.previewEntityLetFail(ctx, ref)
+	}
+	return rp.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
+}
+
+// PreviewRetry says what [Repairs.RetryNow] would do. Error: [leader.ErrNotFound].
+func (rp *Repairs) PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error) {
+	if task == history.NoID {
+		return rp.previewRetryHeld(ctx, ref)
+	}
+	return rp.preview(ctx, history.Change{Action: history.RetryNow}, leader.ForecastRequest{Instance: ref, Action: history.RetryNow, Task: task})
+}
+
+// Refusals says why actions of jobs are not possible for an orchestration. It reads only the status, so
+// [Repairs.Preview] may refuse more. Error: [leader.ErrNotFound].
+func (rp *Repairs) Refusals(ctx context.Context, ref leader.InstanceRef) (map[history.Action]string, error) {
+	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err != nil {
+		return nil, err
+	}
+	all := make(map[history.Action]string)
+	for _, action := range history.JobActions() {
+		if text := preview.Refusal(history.Change{Action: action}, leader.Forecast{Instance: in}); text != "" {
+			all[action] = text
+		}
+	}
+	return all, nil
+}
+
+func validatePreview(c history.Change) error {
+	if c.Action == history.RetryNow || c.Action == history.Resolve {
+		return fmt.Errorf("%s needs the task of an activity", c.Action)
+	}
+	if c.Action != history.Raise {
+		return c.Validate()
+	}
+	if len(c.Data) > history.MaxPayloadBytes {
+		return fmt.Errorf("event of %d bytes; at most %d are allowed", len(c.Data), history.MaxPayloadBytes)
+	}
+	if c.Event == "" {
+		c.Event = "any"
+	}
+	return errors.Join(c.Validate(), history.ValidateEventName(c.Event))
+}
+
+func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
+	if err := rp.checkChoice(ctx, c.Undone, c.Guard); err != nil {
+		return history.Preview{}, err
+	}
+	c = rp.runs.atLevel(c)
+	f, err := rp.forecast(ctx, req)
+	if c.Action == history.Purge && errors.Is(err, leader.ErrNotFound) { // only the status looks for the mark of the ID
+		if _, missing := rp.runs.Status(ctx, leader.StatusRequest{Instance: req.Instance}); missing != nil {
+			err = missing
+		}
+	}
+	retired := c.Action == history.Purge && errors.Is(err, leader.ErrRetired)
+	if err != nil && !retired {
+		return history.Preview{}, err
+	}
+	if rp.layouts.Freeze().Stage != freeze.Thawed {
+		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
+	}
+	if retired {
+		return history.Preview{Consequences: []string{
+			"Retention has deleted its run. The purge frees its ID, so that a start with this ID runs again.",
+		}}, nil
+	}
+	if c.Action == history.Terminate && c.Recursive {
+		return rp.trees.PreviewTerminate(ctx, c, f)
+	}
+	if c.Action == history.Rewind && preview.Fits(c, f) {
+		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, rp.rewindSource())
+		return plan.Preview, err
+	}
+	if text := preview.Refusal(c, f); text != "" {
+		return history.Preview{Refusal: text}, nil
+	}
+	switch {
+	case c.Action == history.Purge:
+		return rp.trees.PreviewPurge(ctx, f.Instance, c.Recursive, rp.layouts.Hub(f.Instance.Ref.Hub).Archive != "")
+	case c.Action == history.Restart:
+		as := f.Instance.Ref.ID
+		if c.NewIDs {
+			as = ""
+		}
+		if again, err := rp.flow.ScheduledRuns().Check(ctx, f.Instance, as, false); err != nil {
+			return history.Preview{}, err
+		} else if again.Refusal != "" {
+			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+		defer cancel()
+		return rp.trees.PreviewRestart(ctx, f.Instance, c.NewIDs), nil
+	}
+	return preview.Of(c, f), nil
+}
+
+func (rp *Repairs) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+	return route.Forecast.Invoke(ctx, rp.router, req)
+}
+
+func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref leader.InstanceRef) (history.Preview, error) {
+	e, err := rp.runs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	if err != nil {
+		return history.Preview{}, err
+	}
+	if !slices.ContainsFunc(e.Causes, history.Cause.MayLetFail) {
+		return history.Preview{Refusal: "It is not parked for a panic."}, nil
+	}
+	return history.Preview{Consequences: []string{
+		"Its next operation runs again. If it still panics, it fails, and the state stays as it is.",
+		"The operations behind it then run. The next panic parks the entity again.",
+	}}, nil
+}
+
+func (rp *Repairs) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
+	e, err := rp.runs.DescribeEntity(ctx, ref)
+	var status leader.Entity
+	if err == nil && e.Parked != "" {
+		status, err = rp.runs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	}
+	switch {
+	case err != nil:
+		return p, err
+	case e.LockedBy != "":
+		p.Refusal = fmt.Sprintf("It is locked by %q. An entity that is in use cannot be purged.", e.LockedBy)
+	case slices.ContainsFunc(status.Causes, func(c history.Cause) bool { return c.State == history.CodeStateMismatch }):
+		p.Consequences = []string{"Its state, which no node can decode, is deleted for good.", "The operations that wait for it then run on the zero value."}
+		return p, nil
+	case e.QueueLength+e.ScheduledCount > 0:
+		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
+	case !e.Exists && len(e.Failed) == 0:
+		return p, leader.ErrNotFound
+	}
+	if p.Refusal == "" {
+		p.Consequences = []string{"Its state is deleted for good. Its next operation creates it again."}
+		if len(e.Failed) > 0 {
+			p.Consequences = append(p.Consequences, "Its failed signals are deleted, with their inputs.")
+		}
+	}
+	return p, nil
+}

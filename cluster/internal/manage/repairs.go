@@ -1,0 +1,151 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/admission"
+	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/dispatch"
+	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Repairs does what operators do after trouble: rewind, fork, restart, retry and resolve. It previews each change,
+// and makes it for many runs as a job.
+type Repairs struct {
+	runs *Runs
+	flow *Flow
+
+	memory    memory.Budget
+	layouts   *local.Layouts
+	router    *route.Router
+	admission *admission.Gate
+	code      *dispatch.Code
+	trees     *family.Trees
+}
+
+// repairActivities retries or resolves the activities of an instance that wait for their next attempt. The error is
+// [leader.ErrStale] if it has none.
+func (rp *Repairs) repairActivities(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) error {
+	changed, seen := false, make(map[int32]bool)
+	for more := true; more; {
+		f, err := rp.forecast(ctx, leader.ForecastRequest{Instance: of, Action: history.Resolve, Activity: c.Activity})
+		if err != nil {
+			return err
+		}
+		more = false
+		for _, task := range f.Failing {
+			if seen[task] { // it has failed again
+				continue
+			}
+			seen[task], more = true, f.MoreFailing
+			one := who
+			one.ID = fmt.Sprintf("%s#%d", who.ID, task)
+			err := rp.repairActivity(ctx, c, leader.PendingActivity{Instance: of, TaskID: task}, one)
+			if err != nil && !errors.Is(err, leader.ErrStale) {
+				return err
+			}
+			changed = changed || err == nil
+		}
+	}
+	if !changed {
+		return leader.ErrStale
+	}
+	return nil
+}
+
+func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a leader.PendingActivity, who leader.RequestIdentity) error {
+	if c.Action == history.RetryNow {
+		return rp.RetryNow(ctx, leader.RetryNowRequest{Activity: a, Identity: who})
+	}
+	req := leader.ResolveRequest{Activity: a, Result: c.Data, Identity: who}
+	if c.Data == nil {
+		req.Failure = &history.Failure{Type: "error", Message: c.Reason}
+	}
+	return rp.Resolve(ctx, req)
+}
+
+// LetFail lets an instance fail that is parked instead. Errors: those of [leader.Leader.LetFail].
+func (rp *Repairs) LetFail(ctx context.Context, req leader.LetFailRequest) error {
+	_, err := route.LetFail.Invoke(ctx, rp.router, req)
+	return err
+}
+
+// RestartRequest starts an instance again, with its old input.
+type RestartRequest struct {
+	Instance leader.InstanceRef
+	Run      leader.Run
+	// As is the ID of the new instance. If it is that of the old one, the new one replaces it.
+	As        history.InstanceID
+	Execution history.ExecutionID
+	Identity  leader.RequestIdentity
+}
+
+// Restart starts an instance again; see [leader.Leader.Origin]. An instance that has not ended can be
+// restarted only under another ID.
+//
+// The request takes effect once: the partition of the new instance remembers the start. If a copy of
+// the request comes after that, it reads what the first copy started, but starts nothing.
+func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (leader.StartAnswer, error) {
+	inPlace := req.As == req.Instance.ID
+	origin := leader.OriginRequest{Instance: req.Instance, Run: req.Run}
+	if inPlace {
+		origin.Run = "" // an earlier copy may have replaced that run; the start checks it
+	}
+	start, err := route.Origin.Invoke(ctx, rp.router, origin)
+	if err != nil {
+		return leader.StartAnswer{}, err
+	}
+	start.Instance.ID, start.Execution, start.Identity = req.As, req.Execution, req.Identity
+	start.Replaces, start.Reuse = cmp.Or(req.Run, start.Replaces), leader.DefaultReuse()
+	if !inPlace {
+		start.Replaces, start.Reuse = "", leader.ReusePolicy{}
+	}
+	again, err := rp.reopening(ctx, req.Instance, req.As, false)
+	if err != nil {
+		return leader.StartAnswer{}, err
+	}
+	var a leader.StartAnswer
+	err = again.Do(ctx, req.Identity, func() (err error) {
+		if start.Scheduled = again.Scheduled; again.Refusal != "" {
+			start.Replaces = leader.Run(req.Execution) // so only the repetition of a start succeeds
+		}
+		a, err = rp.runs.StartInstance(ctx, start)
+		switch {
+		case again.Refusal != "" && (errors.Is(err, leader.ErrReplaced) || errors.Is(err, leader.ErrNotFound)):
+			err = &scheduleError{again.Refusal, leader.ErrNotEnded}
+		case inPlace && errors.Is(err, leader.ErrExists):
+			err = fmt.Errorf("%w; restart it under a new ID, or terminate it first", leader.ErrNotEnded)
+		}
+		return err
+	})
+	return a, err
+}
+
+// RetryNow lets the next attempt of an activity begin now. It returns when that is committed.
+// Errors: those of [leader.Leader.RetryNow].
+func (rp *Repairs) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {
+	if req.Activity.TaskID == history.NoID {
+		return rp.retryHeld(ctx, req.Activity)
+	}
+	_, err := route.RetryNow.Invoke(ctx, rp.router, req)
+	return err
+}
+
+// Resolve ends a pending activity by hand. It returns when that is committed. Errors:
+// those of [leader.Leader.Resolve].
+func (rp *Repairs) Resolve(ctx context.Context, req leader.ResolveRequest) error {
+	_, err := route.Resolve.Invoke(ctx, rp.router, req)
+	if ref := req.Activity.Instance; err == nil && ref.ID.IsEntity() { // the operations behind it get a try
+		entity, _ := ref.ID.Entity()
+		rp.code.Guard.Retry(crashes.Subject{Name: "@" + entity, Hub: ref.Hub, Instance: ref.ID})
+	}
+	return err
+}

@@ -1,0 +1,215 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Rewind lets an instance that has failed run on from before its failure. It returns when that is
+// committed. An instance that still claims its steps gets the decisions. Errors: those of
+// [leader.Leader.Rewind].
+func (rp *Repairs) Rewind(ctx context.Context, req leader.RewindRequest) error {
+	if err := rp.checkChoice(ctx, req.Undone, req.Guard); err != nil {
+		return err
+	}
+	req.Guard = req.Guard.With() // a leader of the previous release guards only if there is one
+	plan, err := rp.planRewind(ctx, req.Instance, req.Undone, req.Guard)
+	if err == nil {
+		req.Found = plan.Found // only the leader may refuse: it may have done an earlier copy of the request
+	} else if !errors.Is(err, leader.ErrNotFound) {
+		return err
+	}
+	send := func() error {
+		if req.Found != nil {
+			req.Found.Refusal = cmp.Or(req.Found.Refusal, plan.Reopening.Refusal)
+		}
+		_, err := route.Rewind.Invoke(ctx, rp.router, req)
+		return err
+	}
+	err = plan.Reopening.Do(ctx, req.Identity, send)
+	if errors.Is(err, leader.ErrNotRewindable) { // jobs store the plan
+		return preview.Refused(err, plan.Plan)
+	}
+	return err
+}
+
+// withGuard gives a rewind without decisions an empty guard. Nodes of the previous release guard only if there is one.
+func withGuard(c history.Change) history.Change {
+	if c.Action == history.Rewind {
+		c.Guard = c.Guard.With()
+	}
+	return c
+}
+
+// checkChoice refuses an invalid choice for undone steps or an invalid guard, and waits for the layout.
+func (rp *Repairs) checkChoice(ctx context.Context, choice history.Undone, guard *history.Guard) error {
+	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
+		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+	}
+	return rp.router.AwaitLayout(ctx)
+}
+
+func (rp *Repairs) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
+	root, err := rp.forecast(ctx, leader.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
+	if err != nil {
+		return preview.RewindPlan{}, err
+	}
+	return preview.Rewind(ctx, root, choice, guard, rp.rewindSource())
+}
+
+func (rp *Repairs) rewindSource() preview.Source {
+	return preview.Source{
+		Forecast: rp.forecast, Notes: rp.missingNotes, UndoneAbove: rp.undoneAbove, WentOnAbove: rp.wentOnAbove,
+		Displacement: rp.displacement, Schedules: rp.flow.ScheduledRuns(),
+	}
+}
+
+// undoneAbove implements [preview.Source].UndoneAbove.
+func (rp *Repairs) undoneAbove(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
+	const (
+		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
+		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
+	)
+	for range history.MaxDepth {
+		if child.Parent == nil || child.Parent.Instance.IsEntity() {
+			break
+		}
+		ref := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
+		parent, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+		unknown := []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}
+		if errors.Is(err, leader.ErrNotFound) {
+			if !child.BelowSaga {
+				return nil, gone, nil
+			}
+			return unknown, gone, nil
+		}
+		saga := &partition.ParentSaga{Child: child.Ref.ID}
+		if err == nil && !parent.OnWorker {
+			err = rp.readEpisodes(ctx, ref, saga.Add)
+		}
+		known := true
+		if err == nil && mayHaveUndone(parent.Status) && saga.MayLackNotes() {
+			saga = &partition.ParentSaga{Child: child.Ref.ID}
+			if saga.Notes, known, err = rp.missingNotes(ctx, ref); err == nil {
+				err = rp.readEpisodes(ctx, ref, saga.Add)
+			}
+		}
+		switch undone := saga.Undone(ref.ID); {
+		case errors.Is(err, leader.ErrNotFound):
+			continue // it was rewound or purged meanwhile
+		case err != nil:
+			return nil, "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
+		case saga.IsUndo():
+			return nil, "", nil
+		case len(undone) > 0:
+			return undone, "whose saga has undone " + history.UndoneText(undone) + rewindIt, nil
+		case !known:
+			return unknown, "whose saga has undone " + preview.UnknownSteps + rewindIt, nil
+		case (child.BelowSaga || parent.BelowSaga) && !parent.OnWorker && !saga.KnowsChild():
+			return unknown, gone, nil
+		case !parent.Status.Ended() && saga.MayUndo() && child.Status != history.Completed:
+			return unknown, "whose saga may still undo steps; wait for its end, or use --undone keep", nil
+		}
+		if child = parent; !parent.OnWorker && !saga.KnowsChild() {
+			clause = gone
+		}
+	}
+	return nil, clause, nil
+}
+
+// wentOnAbove implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
+func (rp *Repairs) wentOnAbove(ctx context.Context, child leader.Instance) (_ history.InstanceID, clause string, _ error) {
+	for range history.MaxDepth {
+		if child.Parent == nil || child.Parent.Instance.IsEntity() {
+			break
+		}
+		ref, saga := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}, &partition.ParentSaga{Child: child.Ref.ID}
+		parent, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
+		if err == nil {
+			err = rp.readEpisodes(ctx, ref, saga.Add)
+		}
+		switch {
+		case errors.Is(err, leader.ErrNotFound):
+			return ref.ID, "whose history is gone", nil
+		case err != nil:
+			return "", "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
+		case saga.IsUndo():
+			return "", "", nil
+		case !parent.Status.Ended():
+			return ref.ID, "which has not ended", nil
+		case saga.MayHaveReplaced():
+			return ref.ID, "which has gone on without it", nil
+		}
+		if takesTurns, err := rp.flow.ScheduledRuns().TakesTurns(ctx, parent); err != nil {
+			return "", "", fmt.Errorf("read the schedule of its parent %q: %w", ref.ID, err)
+		} else if takesTurns {
+			return ref.ID, "whose schedule goes on without it", nil
+		}
+		child = parent
+	}
+	return "", "", nil
+}
+
+// mayHaveUndone reports whether a status is one with which sagas end after their undo steps.
+func mayHaveUndone(s history.Status) bool { return s == history.Failed || s == history.Canceled }
+
+// readEpisodes calls add with each episode of a history.
+func (rp *Repairs) readEpisodes(ctx context.Context, ref leader.InstanceRef, add func([]history.Event) error) error {
+	var read longRead
+	defer read.give()
+	for next := (leader.HistoryRequest{Instance: ref}); ; {
+		page, err := rp.runs.History(ctx, next)
+		if err != nil {
+			return err
+		}
+		for _, episode := range byEpisode(page.Events) {
+			if err := add(episode); err != nil {
+				return err
+			}
+		}
+		if page.NextEpisode == 0 {
+			return nil
+		}
+		if err := read.take(ctx, rp.memory.Replays); err != nil {
+			return err
+		}
+		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
+	}
+}
+
+// missingNotes lets the code replay a history of an earlier release. known is false if no code can do that.
+func (rp *Repairs) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes history.Notes, known bool, err error) {
+	answer, err := rp.runs.Query(ctx, leader.QueryRequest{Instance: ref, Name: history.NotesQuery})
+	if errors.Is(err, leader.ErrUnbound) || errors.Is(err, leader.ErrNoHandler) || answer.Failure != nil {
+		return nil, false, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(answer.Result, &notes)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("replay %q to find undone steps: %w", ref.ID, err)
+	}
+	return notes, true, nil
+}
+
+// displacement returns why the queue of a run would not take it back at an age, or "". A newer run may still come
+// afterwards, so the owner checks again when the run asks.
+func (rp *Repairs) displacement(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
+	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil {
+		return "", nil
+	}
+	a, err := route.QueuePosition.Invoke(ctx, rp.router, leader.PositionRequest{Instance: in.Ref, Queue: in.Queue.Queue, Key: in.Queue.Key, Age: age})
+	if err != nil {
+		return "", fmt.Errorf("ask the owner of queue %q: %w", in.Queue.Queue, err)
+	}
+	return a.Refusal, nil
+}

@@ -1,0 +1,52 @@
+package manage
+
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Suspend keeps the code of an instance from running until [Runs.Resume]. Below [history.FamilyLevel], it suspends no
+// children, like the nodes of the previous release.
+func (rs *Runs) Suspend(ctx context.Context, req leader.SuspendRequest) error {
+	if err := rs.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	req.Recurse = req.Recurse && rs.suspendsFamilies()
+	_, err := route.Suspend.Invoke(ctx, rs.router, req)
+	return err
+}
+
+func (rs *Runs) suspendsFamilies() bool { return rs.layouts.FormatLevel() >= history.FamilyLevel }
+
+// atLevel returns what a change does at the format level of the cluster. The node must have a layout.
+func (rs *Runs) atLevel(c history.Change) history.Change {
+	c.Recursive = c.Recursive && (c.Action != history.Suspend || rs.suspendsFamilies())
+	return c
+}
+
+// Resume lets the code of a suspended instance run again.
+func (rs *Runs) Resume(ctx context.Context, req leader.ResumeRequest) error {
+	_, err := route.Resume.Invoke(ctx, rs.router, req)
+	return err
+}
+
+// Terminate ends an instance without running its code. With Recurse, it returns when all sub-orchestrations
+// have ended, too, even if the instance had ended before. After an error, some may still run; repeat the call.
+func (rs *Runs) Terminate(ctx context.Context, req leader.TerminateRequest) error {
+	return rs.trees.Terminate(ctx, req)
+}
+
+// Purge deletes an orchestration that has ended, or an entity that is not in use, and returns how many
+// instances it has deleted. With children, it first deletes the sub-orchestrations that the instance has
+// started, at any depth, also below runs that are gone, and those of the runs that it has replaced.
+// Those that have not ended stay, with their own.
+//
+// The children come first, so that a repeated request finds those that are left. Each has an identity that
+// belongs to the request, so the number is right even then. Errors: [local.ErrNeedsUpgrade], and those of
+// [leader.Leader.Purge].
+func (rs *Runs) Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error) {
+	return rs.trees.Purge(ctx, req, children)
+}
