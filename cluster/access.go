@@ -8,6 +8,8 @@ import (
 	"maps"
 	"net"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/internal/certs"
@@ -36,7 +38,7 @@ func (n *Node) openAccess() (err error) {
 	if n.cfg.AccessFile == "" && !isLocal(n.cfg.APIAddr) && n.cfg.Network == nil {
 		n.log.Warn("every client may do everything, because there is no access file", "api", n.cfg.APIAddr, "certificate needed", !n.cfg.Insecure)
 	}
-	n.access.RefuseCertificates(n.checkRevoked)
+	n.access.RefuseCertificates(n.revoked.check)
 	n.access.OnSignOut(n.tellSignOut)
 	return nil
 }
@@ -72,32 +74,37 @@ func (n *Node) ClientTLS() *tls.Config {
 		if err := verify(s); err != nil {
 			return err
 		}
-		return n.checkRevoked(s.PeerCertificates[0])
+		return n.revoked.check(s.PeerCertificates[0])
 	}
 	return cfg
 }
 
-// revocations returns those that are in force on this node.
-func (n *Node) revocations() certs.Revoked {
-	if r := n.revoked.Load(); r != nil {
-		return *r
+// revocations are the revoked certificates that are in force on this node. It is safe for concurrent use.
+type revocations struct {
+	updating sync.Mutex                    // keeps older revocations from replacing newer ones
+	now      atomic.Pointer[certs.Revoked] // nil: none
+}
+
+func (r *revocations) get() certs.Revoked {
+	if now := r.now.Load(); now != nil {
+		return *now
 	}
 	return certs.Revoked{}
 }
 
-func (n *Node) checkRevoked(cert *x509.Certificate) error { return n.revocations().Check(cert) }
+func (r *revocations) check(cert *x509.Certificate) error { return r.get().Check(cert) }
 
 // followRevocations puts those of the newest layout in force.
 func (n *Node) followRevocations() {
-	n.revoking.Lock()
-	defer n.revoking.Unlock()
-	old, next := n.revocations(), n.layouts.Newest().Revoked
+	n.revoked.updating.Lock()
+	defer n.revoked.updating.Unlock()
+	old, next := n.revoked.get(), n.layouts.Newest().Revoked
 	if maps.Equal(old.Keys, next.Keys) && maps.Equal(old.Nodes, next.Nodes) {
 		return
 	}
 	// Connections end first. So a client that has new files repeats its calls with them, and sees no refusal.
 	n.access.Disconnect(next.Check)
-	n.revoked.Store(&next)
+	n.revoked.now.Store(&next)
 	n.access.Disconnect(next.Check) // those that came in between
 	n.access.Recheck()
 	if t, ok := n.net.(interface{ Recheck() }); ok {

@@ -132,13 +132,3 @@ func (c Config) dialPeer() func(context.Context, string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
 }
-
-// unresolved says which names of the configuration do not resolve, one a line.
-func (n *Node) unresolved() (text string) {
-	if n.gossip != nil {
-		for _, line := range n.gossip.Unresolved() {
-			text += line + "\n"
-		}
-	}
-	return text
-}

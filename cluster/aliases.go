@@ -51,6 +51,5 @@ var (
 	ErrHubRefused     = manage.ErrHubRefused
 	ErrUnconfirmed    = manage.ErrUnconfirmed
 	ErrReplaceRefused = manage.ErrReplaceRefused
-	ErrReplacing      = manage.ErrReplacing
 	ErrNotTriggered   = manage.ErrNotTriggered
 )

@@ -17,11 +17,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/layout"
+	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/thinfs"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -441,4 +444,41 @@ func (n *Node) checkPartitions() {
 		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
 			"configured", n.cfg.Partitions, "partitions", have)
 	}
+}
+
+// programOf identifies the program of a node.
+func programOf(cfg Config) string {
+	if program := parse.Release(cfg.Program); program != "" {
+		return program
+	}
+	return executor.Program()
+}
+
+// maxZoneBytes is the bound of a label's value in Kubernetes.
+const maxZoneBytes = 63
+
+// validZone says what is wrong with the name of a zone. Names of time zones are valid: REPRISE_ZONE is also the
+// variable for "reprise schedule create --zone", and a node must start where it has that meaning.
+func validZone(zone string) error {
+	if len(zone) > maxZoneBytes {
+		return fmt.Errorf("has %d bytes; at most %d are allowed", len(zone), maxZoneBytes)
+	}
+	for _, r := range zone {
+		if !(r < unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_./+", r))) {
+			return fmt.Errorf("has the character %q; letters, digits and - _ . / + are allowed", r)
+		}
+	}
+	return nil
+}
+
+// openArchive opens the archive of a task hub in object storage.
+func (c Config) openArchive(address string) (archive.Put, error) {
+	if c.OpenArchive == nil {
+		return nil, fmt.Errorf("node %s writes archives only to directories; set cluster.Config.OpenArchive in its program", c.Name)
+	}
+	store, err := c.OpenArchive(address)
+	if err != nil {
+		return nil, fmt.Errorf("open the archive on node %s: %w", c.Name, err)
+	}
+	return store.Put, nil
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
@@ -10,7 +11,10 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
+	"github.com/reprise-run/reprise/internal/shell"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Errors of [Start] and [Recover], and causes given to [Config].OnFatal. The wrapping error
@@ -69,3 +73,12 @@ var ErrNeedsUpgrade = local.ErrNeedsUpgrade
 func LimitSearch(ctx context.Context, d time.Duration) context.Context {
 	return route.LimitSearch(ctx, d)
 }
+
+// PlainRefusal returns the error for that refusal. It is a [leader.ErrInvalid].
+func PlainRefusal(hub history.TaskHub) error {
+	return fmt.Errorf("%w: the payload is not encrypted, but all code of task hub %q encrypts; send it with the key (client.WithCodec, or --payload-key), "+
+		"or let the task hub store plain payloads, as for webhooks: %s", leader.ErrInvalid, hub, shell.Command("reprise hub set", []string{string(hub)}, "--accept-plain"))
+}
+
+// ErrReplacing is given to [Config].OnFatal after [Admin.ReplaceReplicas]. Start the node again.
+var ErrReplacing = errors.New("this node must restart to replace its replicas")

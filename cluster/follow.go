@@ -108,7 +108,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 	if !ok {
 		return // observe asks again
 	}
-	n.forgetUnopened(name, info.Process)
+	n.repair.forgetUnopened(name, info.Process)
 	n.hosts.ObserveNodes()
 	if leaving {
 		info.Capacity = 0 // it takes no attempts, but those that it runs count towards the limits of the cluster

@@ -36,7 +36,7 @@ func (n *Node) Serving(ctx context.Context) error {
 		return errors.New("the node is stopping")
 	}
 	if own := n.secrets.TLS.Own(); own != nil {
-		if err := n.checkRevoked(own); err != nil {
+		if err := n.revoked.check(own); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,11 @@ func (n *Node) Serving(ctx context.Context) error {
 
 // warnings says what people should repair soon although the node serves, one a line.
 func (n *Node) warnings() string {
-	text := n.secrets.Warnings() + n.unresolved() + n.skew.Warnings()
+	text := n.secrets.Warnings()
+	for _, line := range n.gossip.Unresolved() {
+		text += line + "\n"
+	}
+	text += n.skew.Warnings()
 	if further := n.diagnosis.readiness.Look().Further; len(further) > 0 {
 		text += "this node is getting further replicas (" + local.GroupNames(further) + "); ask /safe-to-stop before you stop a node\n"
 	}

@@ -56,7 +56,7 @@ func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 // have is no reason against it. With ?ignore-at-most-once, running activities that a stop could fail are none.
 func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 	health(func(ctx context.Context) error {
-		cost, err := n.stopCostOf(ctx, r.URL.Query())
+		cost, err := stopCostOf(ctx, n.rooms.Admin, n.cfg.Name, r.URL.Query())
 		if err != nil {
 			return err
 		}
@@ -75,16 +75,16 @@ func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 }
 
 // stopCostOf judges the nodes that the parameters name, or else this node.
-func (n *Node) stopCostOf(ctx context.Context, query url.Values) (StopCost, error) {
+func stopCostOf(ctx context.Context, admin *Admin, self string, query url.Values) (StopCost, error) {
 	switch nodes, zones := query["node"], query["zone"]; {
 	case len(zones) > 1 || len(zones) > 0 && len(nodes) > 0:
 		return StopCost{}, errors.New("name either nodes or one zone")
 	case len(zones) > 0:
-		return n.rooms.Admin.SafeToStopZone(ctx, zones[0])
+		return admin.SafeToStopZone(ctx, zones[0])
 	case len(nodes) > 0:
-		return n.rooms.Admin.SafeToStopNodes(ctx, strings.Split(strings.Join(nodes, ","), ",")...)
+		return admin.SafeToStopNodes(ctx, strings.Split(strings.Join(nodes, ","), ",")...)
 	}
-	return n.rooms.Admin.SafeToStop(ctx, string(n.self))
+	return admin.SafeToStop(ctx, self)
 }
 
 // switchedOn reports whether a request has a parameter, unless its value is false, no or the like.
@@ -118,7 +118,7 @@ func (n *Node) serveHTTP() error {
 	if err != nil {
 		return listenError("HTTP address", n.cfg.HTTPAddr, err)
 	}
-	handler := n.withConsole(n.HTTPHandler())
+	handler := withConsole(n.console, n.HTTPHandler())
 	if n.cfg.WrapHTTP != nil {
 		handler = n.cfg.WrapHTTP(n, handler)
 	}
@@ -183,8 +183,8 @@ func (n *Node) ConsoleURL() string {
 
 // withConsole adds the console to the other pages of the HTTP port. It is no part of [Node.HTTPHandler]:
 // a service that mounts probes and metrics must not get a console without asking for it.
-func (n *Node) withConsole(others http.Handler) http.Handler {
-	if n.console == nil {
+func withConsole(console, others http.Handler) http.Handler {
+	if console == nil {
 		return others
 	}
 	lead := func(w http.ResponseWriter, _ *http.Request) {
@@ -196,6 +196,6 @@ func (n *Node) withConsole(others http.Handler) http.Handler {
 	mux.Handle("/", others)
 	mux.HandleFunc("GET /{$}", lead)
 	mux.HandleFunc("GET "+consolePath, lead)
-	mux.Handle(consolePath+"/", http.StripPrefix(consolePath, n.console))
+	mux.Handle(consolePath+"/", http.StripPrefix(consolePath, console))
 	return mux
 }

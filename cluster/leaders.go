@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/history"
@@ -18,23 +17,6 @@ func (n *Node) hubSettings(name history.TaskHub) history.HubSettings {
 		s.Retain = history.Retention{}
 	}
 	return s
-}
-
-func (n *Node) openArchive(address string) (archive.Put, error) {
-	if n.cfg.OpenArchive == nil {
-		return nil, fmt.Errorf("node %s writes archives only to directories; set cluster.Config.OpenArchive in its program", n.cfg.Name)
-	}
-	store, err := n.cfg.OpenArchive(address)
-	if err != nil {
-		return nil, fmt.Errorf("open the archive on node %s: %w", n.cfg.Name, err)
-	}
-	return store.Put, nil
-}
-
-// paused reports whether the leaders on this node must run nothing. Without a layout, that is not known yet.
-func (n *Node) paused() bool {
-	l := n.layouts.Current()
-	return l == nil || l.Paused
 }
 
 // newLeader returns the leader of a partition.
@@ -53,7 +35,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
-		Secret: n.layouts.Secret, Paused: n.paused, Freeze: n.layouts.Freeze,
+		Secret: n.layouts.Secret, Paused: n.layouts.Paused, Freeze: n.layouts.Freeze,
 		FormatLevel: n.layouts.FormatLevel, HubMeter: n.metrics.Hubs, LastResults: n.rooms.Flow.ScheduledRuns().LastResults, Background: &n.share,
 	}
 	if n.cfg.Dev {

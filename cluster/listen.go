@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/errno"
-	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -86,7 +85,7 @@ func (n *Node) openMembership(guard *skewGuard) error {
 	}
 	g, err := gossip.Listen(gossip.Config{
 		Name: n.cfg.Name, Addr: n.cfg.GossipAddr, Advertise: advertised, LookupHost: n.cfg.LookupHost, Keys: n.secrets.GossipKeys, Logger: n.log,
-		Banned: func(name string) bool { return n.revocations().Bans(name) },
+		Banned: func(name string) bool { return n.revoked.get().Bans(name) },
 	})
 	if err != nil {
 		return listenError("gossip address", n.cfg.GossipAddr, err)
@@ -110,29 +109,6 @@ func (n *Node) advertise(gossipAddr string) {
 	n.addrs.gossip = gossipAddr
 	n.addrs.api = n.cfg.advertised(n.addrs.api, n.cfg.AdvertiseAPIAddr, host)
 	n.addrs.peer = n.cfg.advertised(n.addrs.peer, n.cfg.AdvertisePeerAddr, host)
-}
-
-// expect tells gossip which nodes belong to the cluster, so that it looks for them.
-func (n *Node) expect(l *layout.Layout) {
-	if n.gossip != nil {
-		n.gossip.Expect(l.Nodes)
-	}
-}
-
-// partlyAnswered says which names to join have answered at only some of their addresses.
-func (n *Node) partlyAnswered() []string {
-	if n.gossip == nil {
-		return nil
-	}
-	return n.gossip.PartlyAnswered()
-}
-
-// unanswered says which addresses to join have not answered, and why.
-func (n *Node) unanswered() []string {
-	if n.gossip == nil {
-		return nil
-	}
-	return n.gossip.Unanswered()
 }
 
 // describe returns what this node says of itself.
@@ -190,7 +166,7 @@ func startError(err error) error {
 func (n *Node) identify(s tls.ConnectionState) (peer.NodeID, error) {
 	name, err := certs.Identify(s)
 	if err == nil {
-		err = n.checkRevoked(s.PeerCertificates[0])
+		err = n.revoked.check(s.PeerCertificates[0])
 	}
 	return peer.NodeID(name), err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -88,10 +87,6 @@ func (n *Node) info() local.NodeInfo {
 	}
 	slices.SortFunc(i.Replicas, func(a, b local.ReplicaInfo) int { return int(a.Group) - int(b.Group) })
 	return i
-}
-
-func (n *Node) handleInfo(context.Context, peer.NodeID, []byte) ([]byte, error) {
-	return route.MustJSON(n.info()), nil
 }
 
 func (n *Node) askInfo(ctx context.Context, to peer.NodeID) (local.NodeInfo, error) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"log/slog"
 	"runtime"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,19 +41,18 @@ func (n *Node) leaderBudget() memory.Budget {
 }
 
 // logBudget says how much memory the node has, and warns if that is too little, or more than there is.
-func (n *Node) logBudget() {
-	l := n.memory.Limit
+func logBudget(log *slog.Logger, l memory.Limit) {
 	if l.Bytes < l.Minimum() {
-		n.log.Warn("the memory budget is below the minimum; the node may use more, and be killed for it",
+		log.Warn("the memory budget is below the minimum; the node may use more, and be killed for it",
 			"budget", mebibytes(l.Bytes), "minimum", mebibytes(l.Minimum()), "source", l.Source)
 		return
 	}
 	if available := memory.Available(); l.Bytes > available {
-		n.log.Warn("the memory budget is more than the cgroup or the machine has; the node may be killed under load",
+		log.Warn("the memory budget is more than the cgroup or the machine has; the node may be killed under load",
 			"budget", mebibytes(l.Bytes), "available", mebibytes(available), "source", l.Source)
 		return
 	}
-	n.log.Info("set the memory budget", "budget", mebibytes(l.Bytes), "source", l.Source)
+	log.Info("set the memory budget", "budget", mebibytes(l.Bytes), "source", l.Source)
 }
 
 // mebibytes writes less than 1 MiB in bytes, so that a forgotten unit shows.

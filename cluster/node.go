@@ -39,7 +39,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
-	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -72,8 +71,7 @@ type Node struct {
 	closers []io.Closer  // what the node made itself, last made first
 	host    *raftlog.Host
 	rpc     *rpc.Endpoint
-	// startRPC calls other nodes before the stores are open. It is nil if the node can get no order to replace them.
-	startRPC *rpc.Endpoint
+	repair  *storeRepair
 
 	members     *local.Members
 	skew        *skewGuard
@@ -99,8 +97,7 @@ type Node struct {
 	http        *http.Server // nil: none
 	console     http.Handler // nil: none
 
-	revoked  atomic.Pointer[certs.Revoked] // nil: none
-	revoking sync.Mutex                    // keeps older revocations from replacing newer ones
+	revoked revocations
 
 	ctx     context.Context // ends when the node stops
 	cancel  context.CancelFunc
@@ -149,7 +146,9 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	n.disk = control.NewDiskSpeed(n.log)
 	n.ctx, n.cancel = context.WithCancel(idle.With(context.Background(), idle.Of(ctx)))
 	if err := n.start(ctx, runner, checked); err != nil {
-		n.reportUnopened(ctx, err)
+		if n.repair != nil {
+			n.repair.reportUnopened(ctx, err)
+		}
 		return nil, errors.Join(err, n.shutdown())
 	}
 	if p := inspect.Wanted(ctx); p != nil {
@@ -180,6 +179,8 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	if n.cfg.Dev {
 		n.log.Info("this node is for development only", "data", n.cfg.DataDir)
 	}
+	n.layouts = local.NewLayouts(n.data, n.cfg.levelAlone())
+	n.repair = &storeRepair{self: n.self, process: n.process, formatLevel: n.cfg.FormatLevel, log: n.log, data: n.data, layouts: n.layouts}
 	n.data.OnFailure = n.fatal
 	if err := n.openAccess(); err != nil {
 		return err
@@ -187,7 +188,6 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	if n.data.UsedReserve {
 		n.log.Error("DISK IS FULL: the node has used its reserve of space to start; make space soon", "dir", n.cfg.DataDir)
 	}
-	n.layouts = local.NewLayouts(n.data, n.cfg.levelAlone())
 	record := n.data.Record()
 	found := record.Layout
 	if err := local.CheckFormat(record.Format, n.cfg.FormatLevel); err != nil {
@@ -235,7 +235,7 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	case record.Cluster != "":
 		n.layouts.Learn(record.Layout)
 	case record.Bootstrap != nil:
-		n.expect(record.Bootstrap.Layout)
+		n.gossip.Expect(record.Bootstrap.Layout.Nodes)
 	}
 	n.handle()
 	if err := n.openConsole(); err != nil {
@@ -286,8 +286,9 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	n.tasks.Go(func() { n.access.Run(n.ctx) })
 	n.tasks.Go(func() { n.hosts.GoCode.Run(n.ctx) })
 	n.tasks.Go(func() { n.follow(n.ctx) })
-	n.tasks.Go(func() { n.endForReplace(n.ctx) })
-	n.tasks.Go(func() { n.dropReplaced(n.ctx) })
+	orders := &orderWatch{storeRepair: n.repair, host: n.host, space: n.space, readiness: n.diagnosis.readiness, changed: &n.changed, askAll: n.askAll}
+	n.tasks.Go(func() { n.endForReplace(n.ctx, orders) })
+	n.tasks.Go(func() { orders.dropReplaced(n.ctx) })
 	n.tasks.Go(func() { n.control.Fitness.Run(n.ctx) })
 	n.tasks.Go(func() { n.space.Run(n.ctx, n.host, &n.share) })
 	n.tasks.Go(func() { n.replicas.DropLeftovers(n.ctx, n.layouts, n.askAll) })
@@ -322,7 +323,7 @@ func (n *Node) openLog() (err error) {
 			n.disk.Observe(took)
 		},
 	}
-	n.logBudget()
+	logBudget(n.log, n.memory.Limit)
 	sizeLog(&cfg, n.memory)
 	cfg.Background = &n.share
 	if n.cfg.Dev { // it wins each election, and a debugger may stop it in the middle of an fsync
@@ -361,7 +362,7 @@ func (n *Node) connect() {
 	n.replicas = local.NewReplicas(n.log, n.data, n.host, n.members, &n.changed, n.isStopping)
 	checkPartitions := sync.OnceFunc(n.checkPartitions)
 	n.layouts.OnChange = func() {
-		n.expect(n.layouts.Newest())
+		n.gossip.Expect(n.layouts.Newest().Nodes)
 		n.followRevocations()
 		if n.layouts.Current() == nil {
 			return
@@ -382,7 +383,7 @@ func (n *Node) connect() {
 		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
-		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered,
+		Describe: n.describe, Announce: n.announce, Unanswered: n.gossip.Unanswered, PartlyAnswered: n.gossip.PartlyAnswered,
 		NeededBy: func(ctx context.Context) ([]uint32, error) { return n.rooms.Admin.NeededBy(ctx) },
 		Isolated: n.access.Isolates,
 		AskAll:   n.askAll, FollowRevocations: n.followRevocations,
@@ -420,10 +421,10 @@ func (n *Node) connect() {
 	n.rooms = n.newRooms()
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
-		expect: n.cfg.BootstrapExpect, unanswered: n.unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.rooms.Admin.Describe,
+		expect: n.cfg.BootstrapExpect, unanswered: n.gossip.Unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.rooms.Admin.Describe,
 		readiness: local.NewReadiness(n.layouts, n.members, n.replicas),
 	}
-	n.archives.Open = n.openArchive
+	n.archives.Open = n.cfg.openArchive
 	n.replicas.Leading = n.control.Leading(n.newLeader, func(g uint32, epoch uint64) {
 		n.hosts.Dispatcher.ForgetPartition(g)
 		n.hosts.Executor.ForgetEpoch(g, epoch)
@@ -433,8 +434,8 @@ func (n *Node) connect() {
 // handle sets what this node answers to others.
 func (n *Node) handle() {
 	r := n.rpc
-	r.Handle(methodInfo, n.handleInfo)
-	r.Handle(methodUnopened, n.handleUnopened)
+	r.Handle(methodInfo, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return route.MustJSON(n.info()), nil })
+	r.Handle(methodUnopened, n.repair.handleUnopened)
 	n.feed.Serve()
 	r.Handle(admission.Method, n.admission.Handle)
 	r.Handle(crashes.Method, n.code.Guard.Handle)
@@ -452,7 +453,8 @@ func (n *Node) handle() {
 func (n *Node) Ready(ctx context.Context) error {
 	for {
 		changed := n.changed.Wait()
-		if n.allLed(ctx) {
+		d, err := n.rooms.Admin.Describe(ctx)
+		if err == nil && !slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" }) {
 			return nil
 		}
 		select {
@@ -467,19 +469,6 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 }
 
-func (n *Node) allLed(ctx context.Context) bool {
-	d, err := n.rooms.Admin.Describe(ctx)
-	if err != nil {
-		return false
-	}
-	for _, p := range d.Partitions {
-		if p.Leader == "" {
-			return false
-		}
-	}
-	return true
-}
-
 // StaleRejected returns how many log entries this node has refused since its start, because
 // their leader had lost its leadership.
 func (n *Node) StaleRejected() uint64 { return n.host.SkippedWrites() }
@@ -487,9 +476,6 @@ func (n *Node) StaleRejected() uint64 { return n.host.SkippedWrites() }
 // State reads what this node's replicas have applied, for checks of a whole store. The keys of
 // partition p begin with p in 4 bytes, big-endian. It must not be used after Stop.
 func (n *Node) State() pebble.Reader { return n.host.State() }
-
-// Fsyncs returns how many fsyncs the node has done since its start.
-func (n *Node) Fsyncs() uint64 { return n.host.Fsyncs() }
 
 // fatal reports an error after which the node must not serve any more.
 func (n *Node) fatal(err error) {
@@ -500,8 +486,8 @@ func (n *Node) fatal(err error) {
 	if first {
 		n.log.Error("node cannot go on", "error", err)
 		if errors.Is(err, raftlog.ErrCorrupt) { // after other errors, the disk may hang
-			n.noteFailure()
-			n.endCopy()
+			n.repair.noteFailure()
+			n.repair.endCopy()
 		}
 		n.cfg.OnFatal(startError(err))
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/raftlog"
 )
 
 const (
@@ -17,19 +19,29 @@ const (
 	orderLifetime = 2 * time.Minute
 )
 
+// orderWatch follows an order while the stores are open: it says when the node can end for it, and it deletes the
+// old stores after the restart.
+type orderWatch struct {
+	*storeRepair
+	host      *raftlog.Host
+	space     *local.DiskSpace
+	readiness *local.Readiness
+	changed   *local.Broadcast
+	askAll    func(context.Context) map[peer.NodeID]*local.NodeInfo
+}
+
 // endForReplace ends this node when it has an order that it can follow.
-func (n *Node) endForReplace(ctx context.Context) {
-	n.noteStarted()
-	for {
-		changed := n.changed.Wait()
-		if order := n.data.Record().Order(); order != 0 && !n.dropsRepetition(order) && n.awaitMajority(ctx, order) {
-			break
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
+func (n *Node) endForReplace(ctx context.Context, orders *orderWatch) {
+	// The start has noted a failure in advance. Take that back, unless there was a real one meanwhile.
+	n.repair.setFailed(false)
+	n.mu.Lock()
+	failed := n.failed
+	n.mu.Unlock()
+	if failed {
+		n.repair.noteFailure()
+	}
+	if !orders.await(ctx) {
+		return
 	}
 	n.PrepareStop(ctx)
 	n.HandOver(ctx)
@@ -37,47 +49,52 @@ func (n *Node) endForReplace(ctx context.Context) {
 	n.fatal(ErrReplacing)
 }
 
+// await waits for an order that the node can follow. It returns false if ctx is done first.
+func (w *orderWatch) await(ctx context.Context) bool {
+	for {
+		changed := w.changed.Wait()
+		if order := w.data.Record().Order(); order != 0 && !w.dropsRepetition(order) && w.awaitMajority(ctx, order) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
 // dropsRepetition drops an order that comes while this node copies and has found no new damage. A caller
 // cannot know that if the node does not answer, such as during its restart.
-func (n *Node) dropsRepetition(order uint64) bool {
-	if len(n.host.DamagedFiles())+len(n.host.Damaged()) > 0 {
-		n.endCopy()
+func (w *orderWatch) dropsRepetition(order uint64) bool {
+	if len(w.host.DamagedFiles())+len(w.host.Damaged()) > 0 {
+		w.endCopy()
 		return false
 	}
-	if !n.data.Record().Copying {
+	if !w.data.Record().Copying {
 		return false
 	}
-	if err := n.data.TryUpdate(func(r *local.Record) { r.Replaced = order }); err != nil {
-		n.log.Warn("could not drop a repeated order to replace the replicas", "error", err)
+	if err := w.data.TryUpdate(func(r *local.Record) { r.Replaced = order }); err != nil {
+		w.log.Warn("could not drop a repeated order to replace the replicas", "error", err)
 	} else {
-		n.log.Info("dropped a repeated order to replace the replicas, because the copy is under way")
+		w.log.Info("dropped a repeated order to replace the replicas, because the copy is under way")
 	}
 	return true
 }
 
-// endCopy notes that the next order is no repetition.
-func (n *Node) endCopy() {
-	if !n.data.Record().Copying {
-		return
-	}
-	if err := n.data.TryUpdate(func(r *local.Record) { r.Copying = false }); err != nil {
-		n.log.Warn("could not note that the copy of the replicas has ended", "error", err)
-	}
-}
-
 // awaitMajority waits until it is safe to follow an order. It returns false if the order has expired or is gone.
-func (n *Node) awaitMajority(ctx context.Context, order uint64) bool {
+func (w *orderWatch) awaitMajority(ctx context.Context, order uint64) bool {
 	expires := time.Now().Add(orderLifetime)
 	// The first pause lets the operator's call return, which may go through this node.
-	for logged := false; chans.Sleep(ctx, replacePause) && n.data.Record().Order() == order; logged = true {
-		switch _, err := manage.CheckReplace(ctx, n.layouts.Newest(), n.self, n.askAll); {
+	for logged := false; chans.Sleep(ctx, replacePause) && w.data.Record().Order() == order; logged = true {
+		switch _, err := manage.CheckReplace(ctx, w.layouts.Newest(), w.self, w.askAll); {
 		case err == nil:
 			return true
 		case time.Now().After(expires):
-			err = errors.Join(err, n.data.TryUpdate(func(r *local.Record) { r.Replaced = order }))
-			n.log.Warn("gave up replacing the replicas; repeat the command when the other nodes are intact", "error", err)
+			err = errors.Join(err, w.data.TryUpdate(func(r *local.Record) { r.Replaced = order }))
+			w.log.Warn("gave up replacing the replicas; repeat the command when the other nodes are intact", "error", err)
 		case !logged:
-			n.log.Warn("put off replacing the replicas", "error", err)
+			w.log.Warn("put off replacing the replicas", "error", err)
 		}
 	}
 	return false
@@ -85,23 +102,23 @@ func (n *Node) awaitMajority(ctx context.Context, order uint64) bool {
 
 // dropReplaced deletes the old stores when the new replicas are complete. If those need the space, it is enough
 // that the others are still an intact majority. Otherwise the old stores may be the last copy of some rows.
-func (n *Node) dropReplaced(ctx context.Context) {
-	for dropped := false; n.data.Record().Replaced != 0 && chans.Sleep(ctx, replacePause); {
-		complete := n.diagnosis.readiness.Look().Served
+func (w *orderWatch) dropReplaced(ctx context.Context) {
+	for dropped := false; w.data.Record().Replaced != 0 && chans.Sleep(ctx, replacePause); {
+		complete := w.readiness.Look().Served
 		if complete {
-			n.endCopy()
+			w.endCopy()
 		} else {
-			if dropped || !n.space.State().Low {
+			if dropped || !w.space.State().Low {
 				continue
 			}
-			if _, err := manage.CheckReplace(ctx, n.layouts.Newest(), n.self, n.askAll); err != nil {
+			if _, err := manage.CheckReplace(ctx, w.layouts.Newest(), w.self, w.askAll); err != nil {
 				continue
 			}
 		}
-		if found, err := n.data.DropAside(); err != nil {
-			n.log.Warn("could not delete what was set aside", "error", err)
+		if found, err := w.data.DropAside(); err != nil {
+			w.log.Warn("could not delete what was set aside", "error", err)
 		} else if found {
-			n.log.Info("deleted the stores that were set aside", "complete", complete)
+			w.log.Info("deleted the stores that were set aside", "complete", complete)
 		}
 		if dropped = true; complete {
 			return

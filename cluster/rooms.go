@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
+	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -67,6 +68,9 @@ func (n *Node) newRooms() *manage.Rooms {
 		Access: n.access, Secrets: n.secrets, Space: n.space, Host: n.host, RPC: n.rpc, Members: n.members, Layouts: n.layouts,
 		Replicas: n.replicas, Changed: &n.changed, Router: n.router, Control: n.control, Admission: n.admission, Feed: n.feed,
 		Held: n.held, Code: n.code, Hosts: n.hosts,
-		AskInfo: n.askInfo, AskAll: n.askAll, Revocations: n.revocations, WakeFollow: n.wakeFollow, OpenArchive: n.openArchive,
+		AskInfo: n.askInfo, AskAll: n.askAll, Revocations: n.revoked.get, WakeFollow: n.wakeFollow, OpenArchive: n.cfg.openArchive,
 	})
 }
+
+// WorkerCaller says where the call of a worker comes from.
+type WorkerCaller = workers.Caller

@@ -25,33 +25,33 @@ const (
 )
 
 // reportUnopened tells the other nodes that damage has ended this start.
-func (n *Node) reportUnopened(ctx context.Context, cause error) {
-	if n.startRPC == nil || !errors.Is(cause, ErrCorrupt) {
+func (sr *storeRepair) reportUnopened(ctx context.Context, cause error) {
+	if sr.startRPC == nil || !errors.Is(cause, ErrCorrupt) {
 		return
 	}
-	n.endCopy()
-	record := n.data.Record()
+	sr.endCopy()
+	record := sr.data.Record()
 	text := cause.Error()
 	if len(text) > maxUnopenedBytes {
 		text = history.Shorten(text, maxUnopenedBytes) + "; its log has the rest, and the repair"
 	}
-	report := route.MustJSON(local.Unopened{Cluster: record.Cluster, Process: n.process, Error: text})
-	others := slices.DeleteFunc(record.Layout.Names(), func(name peer.NodeID) bool { return name == n.self })
+	report := route.MustJSON(local.Unopened{Cluster: record.Cluster, Process: sr.process, Error: text})
+	others := slices.DeleteFunc(record.Layout.Names(), func(name peer.NodeID) bool { return name == sr.self })
 	askEach(ctx, others, func(ctx context.Context, to peer.NodeID) ([]byte, error) {
-		answer, err := n.startRPC.Call(ctx, to, methodUnopened, report)
+		answer, err := sr.startRPC.Call(ctx, to, methodUnopened, report)
 		if err != nil {
-			n.log.Warn("could not report the damage to another node", "peer", to, "error", err)
+			sr.log.Warn("could not report the damage to another node", "peer", to, "error", err)
 		}
 		return answer, err
 	})
 }
 
-func (n *Node) handleUnopened(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
+func (sr *storeRepair) handleUnopened(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
 	var report local.Unopened
 	if err := json.Unmarshal(body, &report); err != nil {
 		return nil, fmt.Errorf("decode report of damage: %w", err)
 	}
-	l := n.layouts.Newest()
+	l := sr.layouts.Newest()
 	if l == nil {
 		return nil, rpc.ErrNotReady
 	}
@@ -61,8 +61,8 @@ func (n *Node) handleUnopened(_ context.Context, from peer.NodeID, body []byte) 
 	if _, known := l.Node(from); !known {
 		return nil, fmt.Errorf("%w: %q", ErrNoNode, from)
 	}
-	n.log.Error("another node could not open its stores", "peer", from, "error", report.Error)
-	return nil, n.data.TryUpdate(func(r *local.Record) {
+	sr.log.Error("another node could not open its stores", "peer", from, "error", report.Error)
+	return nil, sr.data.TryUpdate(func(r *local.Record) {
 		all := make(map[peer.NodeID]local.Unopened)
 		maps.Copy(all, r.Unopened)
 		all[from], r.Unopened = report, all
@@ -70,15 +70,15 @@ func (n *Node) handleUnopened(_ context.Context, from peer.NodeID, body []byte) 
 }
 
 // forgetUnopened drops the report of a node, because another process of it has answered.
-func (n *Node) forgetUnopened(name peer.NodeID, process uint64) {
-	if report, ok := n.data.Record().Unopened[name]; !ok || report.Process == process {
+func (sr *storeRepair) forgetUnopened(name peer.NodeID, process uint64) {
+	if report, ok := sr.data.Record().Unopened[name]; !ok || report.Process == process {
 		return
 	}
-	err := n.data.TryUpdate(func(r *local.Record) {
+	err := sr.data.TryUpdate(func(r *local.Record) {
 		r.Unopened = maps.Clone(r.Unopened)
 		delete(r.Unopened, name)
 	})
 	if err != nil {
-		n.log.Warn("could not note that another node has opened its stores", "peer", name, "error", err)
+		sr.log.Warn("could not note that another node has opened its stores", "peer", name, "error", err)
 	}
 }

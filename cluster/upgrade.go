@@ -32,10 +32,10 @@ func (n *Node) raiseDirectory(startMembers func() error) error {
 		return nil
 	}
 	if record.Layout != nil {
-		n.revoked.Store(&record.Layout.Revoked)
-		n.expect(record.Layout)
+		n.revoked.now.Store(&record.Layout.Revoked)
+		n.gossip.Expect(record.Layout.Nodes)
 	} else {
-		n.expect(record.Bootstrap.Layout)
+		n.gossip.Expect(record.Bootstrap.Layout.Nodes)
 	}
 	if err := startMembers(); err != nil {
 		return err

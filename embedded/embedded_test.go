@@ -81,12 +81,12 @@ func TestStart(t *testing.T) {
 		if err := node.Ready(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		fsyncs := node.Fsyncs()
+		fsyncs := node.Stats().Fsyncs
 		h, err := client.Run(t.Context(), node.Client(), greet, id, client.WithID(reprise.InstanceID(id)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if node.Fsyncs() == fsyncs {
+		if node.Stats().Fsyncs == fsyncs {
 			t.Error("the start was acknowledged without an fsync")
 		}
 		if got, err := h.Result(t.Context()); got != "hello "+id || err != nil {

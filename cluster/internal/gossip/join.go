@@ -15,7 +15,11 @@ import (
 // Expect sets the nodes of the cluster. As long as one of them is missing, this node contacts
 // the addresses of the missing ones, and the seeds. Before the first call, it contacts each
 // seed at which there is no member. It can be called before Start.
+// g may be nil.
 func (g *Gossip) Expect(nodes []layout.Node) {
+	if g == nil {
+		return
+	}
 	g.mu.Lock()
 	g.expected = nodes
 	g.mu.Unlock()
@@ -194,7 +198,11 @@ func reason(address string, err error) string {
 }
 
 // Unanswered says which seeds have not answered as a node, and why. This node is one, too.
+// g may be nil.
 func (g *Gossip) Unanswered() []string {
+	if g == nil {
+		return nil
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	there := g.there()
@@ -214,7 +222,11 @@ func (g *Gossip) Unanswered() []string {
 
 // PartlyAnswered says which seeds are names with several addresses, of which only some have answered. The name of a
 // service lists this node, too, so it always answers.
+// g may be nil.
 func (g *Gossip) PartlyAnswered() (names []string) {
+	if g == nil {
+		return nil
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	there := g.there()

@@ -118,7 +118,11 @@ type configuredName struct{ purpose, name string }
 const toJoin, toAdvertise = "join", "advertise"
 
 // Unresolved says which names to join or to advertise do not resolve, and why.
+// g may be nil.
 func (g *Gossip) Unresolved() []string {
+	if g == nil {
+		return nil
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var lines []string

@@ -158,3 +158,9 @@ func (ls *Layouts) Freeze() freeze.State {
 	}
 	return freeze.State{}
 }
+
+// Paused reports whether the leaders on this node must run nothing. Without a layout, that is not known yet.
+func (ls *Layouts) Paused() bool {
+	l := ls.Current()
+	return l == nil || l.Paused
+}

@@ -19,14 +19,10 @@ import (
 // A damaged node is repaired like one that has lost its disk. An operator puts an order into the layout, and the
 // node follows it once, at its next start. So nobody needs access to the node, or to its flags.
 
-var (
-	// ErrReplaceRefused is an error of [Admin.ReplaceReplicas]: a group may need the data of the node.
-	ErrReplaceRefused = errors.New("the other nodes are no intact majority")
-	// ErrReplacing is given to cluster.Config.OnFatal after [Admin.ReplaceReplicas]. Start the node again.
-	ErrReplacing = errors.New("this node must restart to replace its replicas")
-)
+// ErrReplaceRefused is an error of [Admin.ReplaceReplicas]: a group may need the data of the node.
+var ErrReplaceRefused = errors.New("the other nodes are no intact majority")
 
-// ReplaceReplicas repairs a node with damaged data. If that node runs, it ends with [ErrReplacing]. At its next start
+// ReplaceReplicas repairs a node with damaged data. If that node runs, it ends with cluster.ErrReplacing. At its next start
 // it sets its stores aside, also if they no longer open, and gets replicas with new identities. ReplaceReplicas
 // returns when the order is committed. An order changes nothing while the node follows an earlier one, unless
 // the new replicas are damaged, too.
