@@ -51,7 +51,7 @@ func (n *Node) peerEnded(name peer.NodeID) {
 
 // isGone reports whether a held instance has nothing left to run.
 func (n *Node) isGone(ctx context.Context, s crashes.Subject) bool {
-	ctx, cancel := context.WithTimeout(ctx, manage.DescribePatience)
+	ctx, cancel := context.WithTimeout(ctx, manage.AskTimeout)
 	defer cancel()
 	ref := leader.InstanceRef{Hub: s.Hub, ID: s.Instance}
 	if ref.ID.IsEntity() {

@@ -6,6 +6,9 @@
 // call. Any node takes any request, and forwards it once, to the leader of the instance's
 // partition.
 //
+// [Node] starts, wires and stops the parts. Calls go to its rooms, which are in the packages manage and dispatch
+// below internal; see [Node.Runs] and the methods beside it.
+//
 // The layout says what the cluster shall be: its nodes, its partitions, and the nodes on which
 // each partition has replicas. A small Raft group, the system group, holds it. The leader of
 // each group moves the group's own Raft configuration towards the layout, one change at a

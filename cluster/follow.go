@@ -87,7 +87,7 @@ func (n *Node) observe() {
 	}
 	if c.Any() {
 		n.code.Guard.Wake()
-		n.hosts.ObserveNodes()
+		n.hosts.RefreshNodeReleases()
 		n.hosts.Directory.NodesChanged()
 		n.hosts.GoNames.Refresh()
 		n.changed.Fire()
@@ -109,7 +109,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 		return // observe asks again
 	}
 	n.repair.forgetUnopened(name, info.Process)
-	n.hosts.ObserveNodes()
+	n.hosts.RefreshNodeReleases()
 	if leaving {
 		info.Capacity = 0 // it takes no attempts, but those that it runs count towards the limits of the cluster
 	}

@@ -22,7 +22,7 @@ func (n *Node) hubSettings(name history.TaskHub) history.HubSettings {
 // newLeader returns the leader of a partition.
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
-		Partition: partition, Log: log, Executor: n.hosts.Executor, Entities: n.hosts.EntityExecutor(), Dispatcher: n.warden, Warden: n.warden, Programs: n.hosts.Programs, ActivityPrograms: n.hosts.ActivityPrograms,
+		Partition: partition, Log: log, Executor: n.hosts.Executor, Entities: n.hosts.EntityExecutor(), Dispatcher: n.warden, Warden: n.warden, Programs: n.hosts.ProgramsFor, ActivityPrograms: n.hosts.ProgramsForActivity,
 		Workers: n.hosts.Directory, StartEpisode: n.hosts.Executor.StartEpisode, LateSurvey: n.hosts.Dispatcher.LateSurvey,
 		TraceFunctions: n.hosts.Dispatcher.TraceFunctions,
 		AskToEnd:       n.hosts.Dispatcher.AskToEnd,

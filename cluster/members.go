@@ -115,7 +115,7 @@ func (n *Node) askAll(ctx context.Context) map[peer.NodeID]*local.NodeInfo {
 }
 
 func askEach[T any](ctx context.Context, names []peer.NodeID, ask func(context.Context, peer.NodeID) (T, error)) map[peer.NodeID]*T {
-	ctx, cancel := context.WithTimeout(ctx, manage.DescribePatience)
+	ctx, cancel := context.WithTimeout(ctx, manage.AskTimeout)
 	defer cancel()
 	var (
 		wg   sync.WaitGroup

@@ -299,7 +299,7 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	}
 	n.tasks.Go(func() { n.feed.Run(n.ctx) })
 	n.tasks.Go(func() { n.rooms.Flow.DeclareSchedules(n.ctx) })
-	n.tasks.Go(func() { n.rooms.Hubs.CorrectSchedules(n.ctx, found) })
+	n.tasks.Go(func() { n.rooms.Hubs.CorrectOldSchedules(n.ctx, found) })
 	n.tasks.Go(func() { n.control.CompleteFreezes(n.ctx) })
 	n.tasks.Go(func() { n.hosts.GoIndex.Run(n.ctx) })
 	n.tasks.Go(n.hosts.Calls.Run)
@@ -384,7 +384,7 @@ func (n *Node) connect() {
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
 		Describe: n.describe, Announce: n.announce, Unanswered: n.gossip.Unanswered, PartlyAnswered: n.gossip.PartlyAnswered,
-		NeededBy: func(ctx context.Context) ([]uint32, error) { return n.rooms.Admin.NeededBy(ctx) },
+		NeededBy: func(ctx context.Context) ([]uint32, error) { return n.rooms.Admin.GroupsNeedingSelf(ctx) },
 		Isolated: n.access.Isolates,
 		AskAll:   n.askAll, FollowRevocations: n.followRevocations,
 	})

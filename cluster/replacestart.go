@@ -81,7 +81,7 @@ func (sr *storeRepair) beforeOpen(ctx context.Context, r *rpc.Endpoint, members 
 	// Gossip comes only if all addresses have changed. A node that joined it at each failed start would
 	// never count as away.
 	told := askOthers(ctx)
-	for deadline := time.Now().Add(manage.StopPatience); len(told) == 0 && time.Now().Before(deadline) && chans.Sleep(ctx, manage.StopPause); {
+	for deadline := time.Now().Add(manage.CatchUpTimeout); len(told) == 0 && time.Now().Before(deadline) && chans.Sleep(ctx, manage.CatchUpPause); {
 		if err := startMembers(); err != nil {
 			return err
 		}

@@ -152,7 +152,7 @@ func (n *Node) awaitLocalFunctions(ctx context.Context, began time.Time) {
 // A node says that it stops before it asks. So of two that stop together, at least one learns of the other.
 // It reports whether the cluster has no majority without this node.
 func (n *Node) serveOthers(ctx context.Context, began time.Time) (needed bool) {
-	ctx, cancel := context.WithDeadline(ctx, latest(began.Add(n.WorkerStopGrace()+recordOvertime), time.Now().Add(manage.DescribePatience)))
+	ctx, cancel := context.WithDeadline(ctx, latest(began.Add(n.WorkerStopGrace()+recordOvertime), time.Now().Add(manage.AskTimeout)))
 	defer cancel()
 	for logged := false; ; logged = true {
 		others, busy := n.tellLeaving(ctx), 0
@@ -182,7 +182,7 @@ func latest(a, b time.Time) time.Time {
 
 // tellLeaving tells all other nodes that this one stops. Those that do not answer in time are missing in the result.
 func (n *Node) tellLeaving(ctx context.Context) map[peer.NodeID]activities.PeerState {
-	ctx, cancel := context.WithTimeout(ctx, manage.DescribePatience)
+	ctx, cancel := context.WithTimeout(ctx, manage.AskTimeout)
 	defer cancel()
 	var (
 		wg     sync.WaitGroup

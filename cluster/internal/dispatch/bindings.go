@@ -11,12 +11,12 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Programs implements [leader.Config].Programs.
-func (h *Hosts) Programs(name string) (all []string) {
+// ProgramsFor implements [leader.Config].Programs.
+func (h *Hosts) ProgramsFor(name string) (all []string) {
 	work := history.WorkOf("", name, "")
-	bound, binding := h.code.Orchestrations(), h.bindingOrchestration
+	bound, binding := h.code.Orchestrations(), h.nodesWithOrchestrator
 	if entity, ok := strings.CutPrefix(name, "@"); ok {
-		name, bound, binding = entity, h.code.Entities(), h.bindingEntity
+		name, bound, binding = entity, h.code.Entities(), h.nodesWithEntity
 	}
 	if slices.Contains(bound, name) {
 		all = append(all, local.CodeID(h.code.Build, h.code.Hash()))
@@ -84,8 +84,8 @@ func (h *Hosts) BindingsChanged() {
 	}
 }
 
-// ActivityPrograms returns the programs that can run an activity now. Each has a name that changes with its code.
-func (h *Hosts) ActivityPrograms(work history.Work) (all []string) {
+// ProgramsForActivity returns the programs that can run an activity now. Each has a name that changes with its code.
+func (h *Hosts) ProgramsForActivity(work history.Work) (all []string) {
 	bound := h.BoundAs(work).Name
 	if slices.Contains(h.code.Activities(), bound) {
 		all = append(all, local.CodeID(h.code.Build, h.code.Hash()))

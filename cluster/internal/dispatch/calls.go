@@ -14,7 +14,7 @@ import (
 // newCalls returns what chooses the releases for activities. It uses the other parts only later.
 func (h *Hosts) newCalls() *calls.Router {
 	return calls.New(calls.Config{
-		Hosts: h.hostsOfCalls, Withdrawn: h.IsWithdrawn, KeepsRuns: h.KeepsRuns, BoundAs: h.BoundAs, Dev: h.cfg.Dev, Self: string(h.self), Log: h.log, Ctx: h.ctx,
+		Hosts: h.describeHosts, Withdrawn: h.IsWithdrawn, KeepsRuns: h.KeepsRuns, BoundAs: h.BoundAs, Dev: h.cfg.Dev, Self: string(h.self), Log: h.log, Ctx: h.ctx,
 		Load:   func() ([]byte, error) { return lastwords.Load(h.cfg.FS, h.cfg.FS.PathJoin(h.cfg.DataDir, calls.File)) },
 		Store:  func(b []byte) error { return h.data.ReplaceFile(calls.File, b) },
 		InSDK:  func(work history.Work) bool { return h.Directory.WantedBySDK(work) },
@@ -28,8 +28,9 @@ func (h *Hosts) newCalls() *calls.Router {
 	})
 }
 
-func (h *Hosts) hostsOfCalls() (all []calls.Host) {
-	nodes, own := h.members.Infos(), ownNames()
+// describeHosts lists the nodes and Go workers with the users' code that they bind, for the choice of a release.
+func (h *Hosts) describeHosts() (all []calls.Host) {
+	nodes, own := h.members.Infos(), builtInNames()
 	nodes[h.self] = local.NodeInfo{
 		Labels: h.cfg.Labels, Program: h.code.Build, EntityCode: h.code.EntityCode, Inputs: h.code.Inputs,
 		Entities: h.code.Entities(), Activities: h.code.Activities(), Orchestrations: h.code.Orchestrations(), WithheldNames: slices.Collect(maps.Keys(h.code.Withheld())),

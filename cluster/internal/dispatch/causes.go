@@ -35,8 +35,8 @@ func NewExplainer(h *Hosts) *Explainer {
 // maxNamedWorkers is how many workers a status names.
 const maxNamedWorkers = 10
 
-// WithWorkers returns a status that says what workers have to do with the instance.
-func (ex *Explainer) WithWorkers(in leader.Instance, hints NameHints) leader.Instance {
+// Instance returns a status that says what workers have to do with the instance.
+func (ex *Explainer) Instance(in leader.Instance, hints NameHints) leader.Instance {
 	if in.Status.Ended() {
 		return in
 	}
@@ -64,8 +64,8 @@ func (ex *Explainer) WithWorkers(in leader.Instance, hints NameHints) leader.Ins
 	return ex.withReasons(work, in, hints)
 }
 
-// EntityWithWorkers returns the causes of an entity, and the workers that can continue it.
-func (ex *Explainer) EntityWithWorkers(ref leader.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
+// EntityCauses returns the causes of an entity, and the workers that can continue it.
+func (ex *Explainer) EntityCauses(ref leader.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
 	name, _ := ref.ID.Entity()
 	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
 	var named []string
@@ -106,8 +106,8 @@ func (ex *Explainer) causesWithWorkers(hub history.TaskHub, causes []history.Cau
 	return all
 }
 
-// TroubleWithWorkers completes the reason of a group, and corrects its texts if workers run its code.
-func (ex *Explainer) TroubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
+// Trouble completes the reason of a group, and corrects its texts if workers run its code.
+func (ex *Explainer) Trouble(hub history.TaskHub, t *history.Trouble) {
 	why := reason.Code(t.Code).With(t.Subject)
 	if t.Code == "" {
 		why = reason.ReadGroup(t.Title, t.Detail)
@@ -140,6 +140,7 @@ func (ex *Explainer) isParkedBySDK(work history.Work, causes []history.Cause) bo
 	return code == reason.WorkerBusy || code == reason.WorkerRefused || code.OfWorkers() && !ex.goIndex.Has(work)
 }
 
+// namedWorkers returns the first workers that ask for some work, or still finish it.
 func (ex *Explainer) namedWorkers(work history.Work) []string {
 	names := append(ex.directory.Wanting(work), ex.directory.Finishing(work)...)
 	return names[:min(len(names), maxNamedWorkers)]

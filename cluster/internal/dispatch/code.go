@@ -21,7 +21,8 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Code is the user's code that this process binds.
+// Code is the user's code that this process binds. It runs orchestrators, activities and entities, unless preflight
+// withholds them or they are quarantined. It is safe for concurrent use.
 type Code struct {
 	*executor.Orchestrators
 	activities *executor.Activities

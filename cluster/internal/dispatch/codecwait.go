@@ -15,13 +15,13 @@ const methodCodecWait = peer.Method(executor.MethodCodecWait)
 
 // Bounds of the answer to [executor.MethodCodecWait].
 const (
-	codecWaitPatience = time.Second
+	codecWaitTimeout  = time.Second
 	maxCodecWaitBytes = 2 << 10
 )
 
 // CodecWait asks the node or the worker of a running attempt; see [why.Facts]. An error means that it is not known.
 func (h *Hosts) CodecWait(ctx context.Context, ref leader.InstanceRef, c history.Cause, w *history.Worker) string {
-	ctx, cancel := context.WithTimeout(ctx, codecWaitPatience)
+	ctx, cancel := context.WithTimeout(ctx, codecWaitTimeout)
 	defer cancel()
 	key := []byte(executor.CodecWaitKey(ref.Hub, ref.ID, *c.Task))
 	var reason []byte

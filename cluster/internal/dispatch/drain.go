@@ -21,6 +21,7 @@ type Drains struct {
 	nodes    atomic.Pointer[[]peer.NodeID]
 }
 
+// All returns the drained nodes. Callers must not change the slice.
 func (d *Drains) All() []peer.NodeID {
 	if nodes := d.nodes.Load(); nodes != nil {
 		return *nodes
@@ -28,6 +29,7 @@ func (d *Drains) All() []peer.NodeID {
 	return nil
 }
 
+// Has reports whether a node is drained.
 func (d *Drains) Has(name peer.NodeID) bool { return slices.Contains(d.All(), name) }
 
 // FollowDrains tells the parts which nodes the newest layout has drained.
@@ -41,7 +43,7 @@ func (h *Hosts) FollowDrains() {
 	h.Dispatcher.SetDrained(l.Drained) // first: a node that says that it is drained takes no attempt
 	h.Drains.nodes.Store(&l.Drained)
 	h.Calls.Changed()
-	h.observeGoWorkers()
+	h.refreshWorkerReleases()
 	h.BindingsChanged()
 	switch is := l.IsDrained(h.self); {
 	case is == was:
@@ -62,9 +64,9 @@ func (h *Hosts) UnfinishedWork() (all []string) {
 	}
 	running, results := h.Runner.Unfinished()
 	for _, name := range slices.Sorted(maps.Keys(running)) {
-		all = append(all, fmt.Sprintf("%s runs %s of the activity %q", h.self, attempts(running[name]), name))
+		all = append(all, fmt.Sprintf("%s runs %s of the activity %q", h.self, countAttempts(running[name]), name))
 	}
-	all = firstLines(all)
+	all = limitLines(all)
 	if results > 0 {
 		all = append(all, fmt.Sprintf("%s has results of activities that are not recorded yet", h.self))
 	}
@@ -77,17 +79,17 @@ func (h *Hosts) UnfinishedWork() (all []string) {
 // For the leaders on other nodes, a drained node binds no orchestrator and no entity. A drained node that has to
 // lead still runs the code of its own partitions.
 
-// bindingOrchestration returns the other nodes that may run an orchestrator, and bindingEntity those for an entity.
-func (h *Hosts) bindingOrchestration(name string) []peer.NodeID {
+// nodesWithOrchestrator returns the other nodes that may run an orchestrator, and nodesWithEntity those for an entity.
+func (h *Hosts) nodesWithOrchestrator(name string) []peer.NodeID {
 	return slices.DeleteFunc(h.members.BindingOrchestration(name), h.Drains.Has)
 }
 
-func (h *Hosts) bindingEntity(name string) []peer.NodeID {
+func (h *Hosts) nodesWithEntity(name string) []peer.NodeID {
 	return slices.DeleteFunc(h.members.BindingEntity(name), h.Drains.Has)
 }
 
-// drainedCode returns the drained nodes that bind the name of some work with code that no other node has.
-func (h *Hosts) drainedCode(work history.Work) (nodes []string) {
+// drainedNodesWithOwnCode returns the drained nodes that bind the name of some work with code that no other node has.
+func (h *Hosts) drainedNodesWithOwnCode(work history.Work) (nodes []string) {
 	if len(h.Drains.All()) == 0 {
 		return nil
 	}
@@ -124,7 +126,7 @@ func (h *Hosts) EntityExecutor() leader.EntityExecutor { return entityExecutor{h
 func (e entityExecutor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
 	batch, err := e.hosts.Executor.Operations(ctx, req)
 	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Kind != history.UnfitState { // which never fails
-		untried := slices.DeleteFunc(e.hosts.drainedCode(history.Work{Kind: history.EntityWork, Name: req.Name}),
+		untried := slices.DeleteFunc(e.hosts.drainedNodesWithOwnCode(history.Work{Kind: history.EntityWork, Name: req.Name}),
 			func(node string) bool { return node == string(e.hosts.self) })
 		if len(untried) > 0 {
 			return history.Batch{}, leader.ErrUnbound

@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// CausesWithDrains returns a copy of the causes of an instance that says if it waits for the code of drained nodes.
+// WithDrains returns a copy of the causes of an instance that says if it waits for the code of drained nodes.
 // That is not stored with a parked instance, because it changes without a turn.
-func (ex *Explainer) CausesWithDrains(work history.Work, causes []history.Cause) []history.Cause {
+func (ex *Explainer) WithDrains(work history.Work, causes []history.Cause) []history.Cause {
 	if len(ex.drains.All()) == 0 {
 		return causes
 	}
@@ -19,7 +19,7 @@ func (ex *Explainer) CausesWithDrains(work history.Work, causes []history.Cause)
 		if ex.blameSentAwayWorkers(work, c) || c.Kind != history.WaitsForCode || c.More > 0 || c.Withheld() {
 			continue
 		}
-		nodes := ex.hosts.drainedCode(work)
+		nodes := ex.hosts.drainedNodesWithOwnCode(work)
 		if c.OnWorker || c.OnGoWorker {
 			nodes = ex.directory.OnlyOnDrained(work)
 		}

@@ -51,8 +51,8 @@ func (ex *Explainer) withGoWorkers(instance history.Work, causes []history.Cause
 	return causes
 }
 
-// WithCuts returns a copy of the causes of an instance that says during which of them Go workers keep losing their connection.
-func (ex *Explainer) WithCuts(hub history.TaskHub, id history.InstanceID, causes []history.Cause) []history.Cause {
+// WithLostConnections returns a copy of the causes of an instance that says during which of them Go workers keep losing their connection.
+func (ex *Explainer) WithLostConnections(hub history.TaskHub, id history.InstanceID, causes []history.Cause) []history.Cause {
 	causes, all := slices.Clone(causes), ex.directory.Workers(hub)
 	for i := range causes {
 		c, task := &causes[i], int32(history.NoID)
@@ -162,9 +162,9 @@ func (ex *Explainer) WithheldByGoWorkers(hub history.TaskHub) []history.Trouble 
 	return slices.SortedFunc(maps.Values(byName), func(a, b history.Trouble) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// WorkersFor counts the workers that run some orchestrations. If all of these are parked, a Go worker that binds
+// CountWorkers counts the workers that run some orchestrations. If all of these are parked, a Go worker that binds
 // only the name cannot.
-func (ex *Explainer) WorkersFor(hub history.TaskHub, u history.CodeUse) int {
+func (ex *Explainer) CountWorkers(hub history.TaskHub, u history.CodeUse) int {
 	work := history.WorkOf(hub, u.Name, u.Version)
 	count := len(ex.directory.Wanting(work))
 	for _, w := range ex.hosts.GoWorkersOf(work) {

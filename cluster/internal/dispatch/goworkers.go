@@ -24,9 +24,10 @@ func (h *Hosts) ConnectGoWorker(ctx context.Context, from workers.Caller, stream
 	return h.Gateway.Connect(ctx, from.Hub, from.Agent, stream)
 }
 
+// newGateway returns what serves the Go workers of this node. It uses the other parts only later.
 func (h *Hosts) newGateway() *gateway.Gateway {
 	return gateway.New(gateway.Config{
-		Own: ownNames(), Dev: h.cfg.Dev, Self: h.self, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Changed: func() { h.Pool.GoWorkersChanged() },
+		Own: builtInNames(), Dev: h.cfg.Dev, Self: h.self, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Changed: func() { h.Pool.GoWorkersChanged() },
 		Adopt: h.adopt, Closed: h.takesNoWork, Refuses: h.refusesGoWorker, BoundAs: h.BoundAs,
 		Memory: h.memory, Withdrawn: h.IsWithdrawn,
 		StillConnected: func(ctx context.Context, w *history.Worker) bool { return h.Pool.StillConnected(ctx, w) },
@@ -39,13 +40,13 @@ func (h *Hosts) newGateway() *gateway.Gateway {
 	})
 }
 
-// connectHosts lets the leaders run steps on Go workers, and leave executions with other nodes.
-func (h *Hosts) connectHosts() {
+// connectGoCode lets the leaders run steps on Go workers, and leave executions with other nodes.
+func (h *Hosts) connectGoCode() {
 	c := &h.GoCode.Cluster
 	c.Workers, c.Drained, c.Recovered, c.KeptBytes = h.Directory.Workers, h.Drains.Has, h.BindingsChanged, h.memory.Executions/4
 	c.Withheld, c.Guard, c.Dev = h.GoIndex.Withheld, h.code.Guard, h.cfg.Dev
 	c.ReleaseName = h.ReleaseName
-	c.ReleaseOf, c.Older, c.Route = h.releaseOf, h.GoIndex.Releases.Older, h.GoIndex.Route
+	c.ReleaseOf, c.Older, c.Route = h.releaseID, h.GoIndex.Releases.Older, h.GoIndex.Route
 	c.TookChild, c.Nearness, c.HasSide = h.Calls.CheckChild, h.Nearness, h.Gateway.HasSide
 	c.NewFields = h.Calls.NewFields
 	c.CallWorker = func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error) {
@@ -53,6 +54,7 @@ func (h *Hosts) connectHosts() {
 	}
 }
 
+// Nearness says how near another node is, by the zones of both.
 func (h *Hosts) Nearness(other peer.NodeID) nearby.Nearness {
 	return nearby.Between(h.self, other, func(name peer.NodeID) string {
 		m, _ := h.members.Get(name)
@@ -77,8 +79,8 @@ func (h *Hosts) SpreadGoWorkers() {
 
 // The methods below connect the parts that let the attempts of Go workers outlive their node.
 
-// seeGoWorkers is called after the directory has changed.
-func (h *Hosts) seeGoWorkers() {
+// noteGoWorkers is called after the directory has changed.
+func (h *Hosts) noteGoWorkers() {
 	h.Dispatcher.SeeGoWorkers(h.Directory.WithGoActivities)
 	h.Gateway.SeeWorkers(h.Directory.GoWorkers())
 }
@@ -88,6 +90,7 @@ func (h *Hosts) adopt(w *history.Worker, tasks []leader.ActivityTask, lease gate
 	return h.Runner.Adopt(w, tasks, lease)
 }
 
+// takesNoWork reports whether this node stops or is drained.
 func (h *Hosts) takesNoWork() bool { return h.cfg.HasBegunStop() || h.Drains.Has(h.self) }
 
 // refusesGoWorker returns an error if the node takes no work. A drained node notes the task hub for "why".
@@ -108,6 +111,7 @@ func (h *Hosts) GoWorkersToIndex() []history.Worker {
 	return all
 }
 
+// StoreSightings stores where Go workers were last seen, for the next process of this node.
 func (h *Hosts) StoreSightings(workers []local.Sighting) error {
 	return h.data.TryUpdate(func(r *local.Record) { r.GoWorkers = workers })
 }

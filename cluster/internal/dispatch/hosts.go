@@ -100,15 +100,15 @@ func New(c Config) *Hosts {
 		cfg: c, self: c.Self, process: c.Process, log: c.Log, ctx: c.Ctx, memory: c.Memory, code: c.Code,
 		data: c.Data, rpc: c.RPC, members: c.Members, layouts: c.Layouts, replicas: c.Replicas,
 	}
-	h.GoCode = remotecode.New(h.self, h.code, h.rpc, h.bindingOrchestration, h.bindingEntity)
+	h.GoCode = remotecode.New(h.self, h.code, h.rpc, h.nodesWithOrchestrator, h.nodesWithEntity)
 	h.GoCode.Replays = h.memory.Replays
 	if !c.Dev && idle.Of(h.ctx) == nil { // a breakpoint, or the sleep of a test's node, is no stall
 		h.GoCode.Stalls = stall.NewWatch(stall.NodeLimit)
 	}
 	h.Gateway, h.Calls = h.newGateway(), h.newCalls()
-	h.prepareRollouts()
-	h.prepareWorkers()
-	h.connectHosts()
+	h.newRolloutParts()
+	h.newWorkerParts()
+	h.connectGoCode()
 	return h
 }
 

@@ -30,8 +30,8 @@ const (
 	preflightRecheck = 10 * time.Second
 	// preflightRestFactor makes both longer, by this multiple of the time that the check took.
 	preflightRestFactor = 9
-	// preflightPatience is how long a check waits for a leader. It is longer than a failover.
-	preflightPatience = 4 * time.Second
+	// preflightLeaderTimeout is how long a check waits for a leader. It is longer than a failover.
+	preflightLeaderTimeout = 4 * time.Second
 )
 
 // preflight withholds the orchestrators and entities of a new program until their instances fit; see
@@ -91,7 +91,7 @@ func (p *preflight) Run(ctx context.Context) {
 // checkAll checks the names that are left, once.
 func (p *preflight) checkAll(ctx context.Context) error {
 	h := p.hosts
-	ctx = route.LimitSearch(ctx, preflightPatience)
+	ctx = route.LimitSearch(ctx, preflightLeaderTimeout)
 	source, err := h.cfg.AllHistories(ctx)
 	if err != nil {
 		return err
@@ -123,6 +123,7 @@ func (p *preflight) guardedCheck(ctx context.Context, source rollout.Source, nam
 	return report, err
 }
 
+// check replays the open runs of an orchestrator, or decodes the states of an entity.
 func (p *preflight) check(ctx context.Context, source rollout.Source, name string) (report replay.Report, err error) {
 	if entity, ok := strings.CutPrefix(name, "@"); ok && slices.Contains(p.hosts.code.Registry.Entities(), entity) {
 		err = report.CheckStates(ctx, source, p.hosts.code.Registry, entity)

@@ -58,7 +58,7 @@ func (ex *Explainer) withReason(work history.Work, c history.Cause, hints NameHi
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
 		}
 	}
-	c.Reason = r.Sentence(c.Reason) + reason.Offer(ex.Meant(work, c, hints))
+	c.Reason = r.Sentence(c.Reason) + reason.Offer(ex.SimilarName(work, c, hints))
 	return c
 }
 
@@ -71,12 +71,12 @@ func awaitsWorkers(work history.Work, c history.Cause) bool {
 	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero() && work.Kind != history.EntityWork // operations may be long
 }
 
-// NameHints keeps the results of [Explainer.Meant] during one answer, because a list may have one name in all its rows.
+// NameHints keeps the results of [Explainer.SimilarName] during one answer, because a list may have one name in all its rows.
 type NameHints map[history.Work]string
 
-// Meant returns a known name that is similar to the unknown one for which a cause waits, or "". work is that of its
+// SimilarName returns a known name that is similar to the unknown one for which a cause waits, or "". work is that of its
 // instance, or has the name of its group.
-func (ex *Explainer) Meant(work history.Work, c history.Cause, hints NameHints) string {
+func (ex *Explainer) SimilarName(work history.Work, c history.Cause, hints NameHints) string {
 	switch reason.Code(c.Code) {
 	case reason.UnknownName:
 	case reason.ActivityUnbound:
@@ -92,6 +92,7 @@ func (ex *Explainer) Meant(work history.Work, c history.Cause, hints NameHints) 
 	return name
 }
 
+// reasonOf returns the reason of a cause, also if it was stored without a code.
 func reasonOf(c history.Cause) reason.Reason {
 	c = c.WithCode()
 	return reason.Code(c.Code).With(c.Subject)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
+// ReleaseOfProgram returns the name under which a program declares queues and schedules.
 func ReleaseOfProgram(program string) string {
 	return (&history.GoWorker{Program: program}).ShortProgram()
 }
@@ -19,8 +20,8 @@ func (h *Hosts) MayDeclare(hub history.TaskHub, release string) bool {
 	return release != h.layouts.Hub(hub).Canary.Release && !h.IsWithdrawn(hub, release)
 }
 
-// GoneReleases returns those of the releases whose declarations count no more.
-func (h *Hosts) GoneReleases(hub history.TaskHub, all []string) []string {
+// RetiredReleases returns those of the releases whose declarations count no more.
+func (h *Hosts) RetiredReleases(hub history.TaskHub, all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(release string) bool { return h.MayDeclare(hub, release) && h.mayRun(hub, release) })
 }
 
@@ -59,11 +60,13 @@ func (h *Hosts) ConnectedReleases(hub history.TaskHub) (all []string) {
 	return all
 }
 
+// IsWithdrawn reports whether an operator has taken all work from a release.
 func (h *Hosts) IsWithdrawn(hub history.TaskHub, release string) bool {
 	l := h.layouts.Current()
 	return l != nil && l.IsWithdrawn(hub, release)
 }
 
+// KeepsRuns reports whether the runs of a withdrawn release wait for it, and do not move to other releases.
 func (h *Hosts) KeepsRuns(hub history.TaskHub, release string) bool {
 	l := h.layouts.Current()
 	return l != nil && l.KeepsRuns(hub, release)

@@ -14,12 +14,12 @@ import (
 
 // This file connects the parts that follow the releases of Go workers; see package rollout.
 
-// prepareRollouts uses the directory and the gateway only later.
-func (h *Hosts) prepareRollouts() {
+// newRolloutParts uses the directory and the gateway only later.
+func (h *Hosts) newRolloutParts() {
 	h.GoIndex = rollout.OpenIndex(rollout.IndexConfig{
 		FS: h.cfg.FS, Dir: h.cfg.DataDir, Replace: h.data.ReplaceFile, RPC: h.rpc, Log: h.log, Freed: h.BindingsChanged, Drained: h.Drains.Has,
 		Workers: func() []history.Worker { return h.Directory.GoWorkers() },
-		Self:    rollout.Host{ID: h.releaseOf(nil, h.self), Inputs: h.code.Inputs.Orchestrators}, Nodes: h.nodesFor, IsNode: h.isReleaseOfNode,
+		Self:    rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs.Orchestrators}, Nodes: h.nodeReleasesFor, IsNode: h.isReleaseOfNode,
 		IsKept: h.Calls.IsKept, WithdrawnAs: h.Calls.WithdrawnAs,
 		Binding: h.Calls.Binding, SDKActivities: func() map[history.Work]bool { return h.Directory.SDKActivities() },
 	})
@@ -33,8 +33,8 @@ func (h *Hosts) prepareRollouts() {
 	})
 }
 
-// ownNames returns the names of the code that every node binds.
-func ownNames() [history.WorkKinds][]string {
+// builtInNames returns the names of the code that every node binds.
+func builtInNames() [history.WorkKinds][]string {
 	return [history.WorkKinds][]string{
 		history.OrchestratorWork: {jobs.Orchestration.Name()}, history.ActivityWork: jobs.Activities(), history.EntityWork: {schedule.EntityName},
 	}
@@ -43,24 +43,24 @@ func ownNames() [history.WorkKinds][]string {
 // workersChanged is called after workers have come, gone or changed their offers, on any node.
 func (h *Hosts) workersChanged() {
 	h.Calls.Changed()
-	h.seeGoWorkers()
+	h.noteGoWorkers()
 	h.Dispatcher.GoWorkersChanged()
-	h.observeGoWorkers()
+	h.refreshWorkerReleases()
 	h.YieldSamples()
 	h.GoPreflight.WorkersChanged()
 	h.cfg.Feed.Touch() // live pages show workers
 	h.BindingsChanged()
 }
 
-// observeGoWorkers brings the programs of Go workers up to date. The leaders are told first, or they would note a new
+// refreshWorkerReleases brings the programs of Go workers up to date. The leaders are told first, or they would note a new
 // program as tried by a step that began without it. Call [Hosts.BindingsChanged] afterwards, so that they try it.
-func (h *Hosts) observeGoWorkers() {
+func (h *Hosts) refreshWorkerReleases() {
 	h.BindingsChanged()
 	h.GoIndex.Observe()
 }
 
-// ObserveNodes notes which releases of the users' code the nodes run.
-func (h *Hosts) ObserveNodes() {
+// RefreshNodeReleases notes which releases of the users' code the nodes run.
+func (h *Hosts) RefreshNodeReleases() {
 	h.Calls.Changed()
 	h.GoIndex.ObserveNodes(func() map[string][]rollout.Release {
 		codes := make(map[string][]rollout.Release)
@@ -79,8 +79,8 @@ func (h *Hosts) ObserveNodes() {
 	})
 }
 
-// releaseOf identifies the release of the code on a Go worker, or else on a node.
-func (h *Hosts) releaseOf(w *history.Worker, node peer.NodeID) uint64 {
+// releaseID identifies the release of the code on a Go worker, or else on a node.
+func (h *Hosts) releaseID(w *history.Worker, node peer.NodeID) uint64 {
 	code := h.code.EntityCode
 	if w != nil {
 		code = w.Go.Code
@@ -96,7 +96,7 @@ func (h *Hosts) GoWorkerProgram(work history.Work) string {
 	return program
 }
 
-// goWorkerPrograms is the share of Go workers in [Hosts.Programs]. Leaders look for the best code of an entity only
+// goWorkerPrograms is the share of Go workers in [Hosts.ProgramsFor]. Leaders look for the best code of an entity only
 // if there are several programs, so two releases make two entries.
 func (h *Hosts) goWorkerPrograms(work history.Work) []string {
 	switch program, several := h.GoIndex.Program(work); {
@@ -119,30 +119,31 @@ func (h *Hosts) GoWorkerVersions(hub history.TaskHub) (all []string) {
 	return all
 }
 
-// nodesFor returns the releases of the nodes that bind an orchestrator or an entity.
-func (h *Hosts) nodesFor(work history.Work) (all []rollout.Host) {
+// nodeReleasesFor returns the releases of the nodes that bind an orchestrator or an entity.
+func (h *Hosts) nodeReleasesFor(work history.Work) (all []rollout.Host) {
 	if h.code.HasYielded(work) {
 		return nil
 	}
-	bound, binding := h.code.Registry.Orchestrators, h.bindingOrchestration
+	bound, binding := h.code.Registry.Orchestrators, h.nodesWithOrchestrator
 	if work.Kind == history.EntityWork {
-		bound, binding = h.code.entities.Names, h.bindingEntity
+		bound, binding = h.code.entities.Names, h.nodesWithEntity
 	}
 	if slices.Contains(bound(), work.Name) {
-		all = append(all, rollout.Host{ID: h.releaseOf(nil, h.self), Inputs: h.code.Inputs.Orchestrators})
+		all = append(all, rollout.Host{ID: h.releaseID(nil, h.self), Inputs: h.code.Inputs.Orchestrators})
 	}
 	for _, node := range binding(work.Name) {
-		all = append(all, rollout.Host{ID: h.releaseOf(nil, node), Inputs: h.members.InputsOf(node).Orchestrators})
+		all = append(all, rollout.Host{ID: h.releaseID(nil, node), Inputs: h.members.InputsOf(node).Orchestrators})
 	}
 	return all
 }
 
+// isReleaseOfNode reports whether any node runs a release.
 func (h *Hosts) isReleaseOfNode(release uint64) bool {
-	if release == h.releaseOf(nil, h.self) {
+	if release == h.releaseID(nil, h.self) {
 		return true
 	}
 	for _, m := range h.members.Others() {
-		if release == h.releaseOf(nil, m.Name) {
+		if release == h.releaseID(nil, m.Name) {
 			return true
 		}
 	}

@@ -26,6 +26,7 @@ func (h *Hosts) YieldSamples() {
 	}
 }
 
+// HasYielded reports whether this node has given up a sample in a task hub; see [Hosts.YieldSamples].
 func (c *Code) HasYielded(work history.Work) (yes bool) {
 	if c.anyYielded.Load() {
 		_, yes = c.yielded.Load(history.Work{Hub: work.Hub, Kind: work.Kind, Name: work.Name})

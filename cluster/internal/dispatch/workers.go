@@ -44,8 +44,8 @@ func (h *Hosts) Workers(ctx context.Context, hub history.TaskHub) ([]history.Wor
 // KnownWorkers returns the workers of a task hub without asking, and without what they are running.
 func (h *Hosts) KnownWorkers(hub history.TaskHub) []history.Worker { return h.Directory.Workers(hub) }
 
-// prepareWorkers makes the parts that run code on workers.
-func (h *Hosts) prepareWorkers() {
+// newWorkerParts makes the parts that run code on workers.
+func (h *Hosts) newWorkerParts() {
 	h.GoNames = local.NewGoNames(h.log, h.data, h.members, h.layouts, h.BindingsChanged)
 	h.Pool, h.Directory, h.Executor = workers.New(workers.Config{
 		Self: h.self, Dev: h.cfg.Dev, Process: h.process, Guard: h.code.Guard, Memory: h.memory, OperationTimeout: h.cfg.WorkerOperationTimeout,
@@ -77,6 +77,7 @@ func (h *Hosts) prepareWorkers() {
 	}
 }
 
+// isOnlyNode reports whether the stored layout has no other node.
 func (h *Hosts) isOnlyNode() bool {
 	l := h.data.Record().Layout
 	return l != nil && len(l.Nodes) == 1

@@ -175,6 +175,7 @@ type CutAnswer struct {
 	Position []byte `json:",omitempty"`
 }
 
+// CutRequest asks the leader of a partition to take part in a cut. With number 0, it only asks for the newest one.
 type CutRequest struct {
 	Partition uint32
 	Number    uint64
@@ -200,6 +201,7 @@ func (bk *Backups) cutAll(ctx context.Context, l *layout.Layout, number uint64) 
 	return newest, parts, nil
 }
 
+// cutOne sends a request to the leader of its partition, wherever that is.
 func (bk *Backups) cutOne(ctx context.Context, req CutRequest) (answer CutAnswer, err error) {
 	err = bk.router.Do(ctx, func() (uint32, bool) { return req.Partition, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
@@ -220,6 +222,7 @@ func (bk *Backups) cutOne(ctx context.Context, req CutRequest) (answer CutAnswer
 	return answer, nil
 }
 
+// cutHere answers a request at the leader's node.
 func (bk *Backups) cutHere(ctx context.Context, l *leader.Leader, req CutRequest) (CutAnswer, error) {
 	if req.Number == 0 { // later, a message from another partition can bring the cut first
 		bk.host.AnnounceBackup(raftlog.GroupID(req.Partition))
@@ -286,6 +289,7 @@ func (bk *Backups) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, 
 	return page, nil
 }
 
+// readHeld reads a page of a state that this node holds.
 func (bk *Backups) readHeld(req BackupRead) (_ BackupPage, err error) {
 	defer func() {
 		if errors.Is(err, rpc.ErrCutGone) && bk.space.State().Full {
@@ -350,6 +354,7 @@ func (bk *Backups) RecordBackup(ctx context.Context, cluster string) error {
 	return bk.admin.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error { return bk.recordBackupAt(ctx, to, cluster) })
 }
 
+// recordBackupAt asks the leader of the system group to record a backup.
 func (bk *Backups) recordBackupAt(ctx context.Context, to peer.NodeID, cluster string) error {
 	if err := bk.control.AskToRecordBackup(ctx, to, cluster); err != nil {
 		return fmt.Errorf("%w: record a backup by way of %s: %w", rpc.ErrUnavailable, to, err)

@@ -75,6 +75,7 @@ func (hs *Hubs) findKeptRun(ctx context.Context, hub history.TaskHub, release st
 	return "", len(q.Cursor) > 0, nil
 }
 
+// checkHubOfWorkers returns an error unless workers can connect to a task hub of that name.
 func checkHubOfWorkers(hub history.TaskHub) error {
 	if hub == jobs.Hub {
 		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, hub)
@@ -99,8 +100,10 @@ func (hs *Hubs) Releases(ctx context.Context, hub history.TaskHub) (history.Rele
 	return hs.goIndex.Describe(hub, c, runs), nil
 }
 
+// releaseRuns asks all partitions how the runs of each release have fared since a time. They read so many open runs
+// together. After an error, the result has the answers of the other partitions.
 func (hs *Hubs) releaseRuns(ctx context.Context, hub history.TaskHub, open int, since time.Time) ([]partition.ReleaseRuns, error) {
-	parts, err := hs.runs.listedPartitions()
+	parts, err := hs.runs.partitions()
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +141,7 @@ func (hs *Hubs) WatchCanaries(ctx context.Context) {
 	}
 }
 
+// judgeCanary takes its share from a canary whose runs fail too often.
 func (hs *Hubs) judgeCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*canaryPause)
 	defer cancel()

@@ -83,6 +83,7 @@ func (ad *Admin) barrier(ctx context.Context, partition uint32) (index uint64, e
 	return index, nil
 }
 
+// barrierHere writes the entry at the leader's node.
 func (ad *Admin) barrierHere(ctx context.Context, l *leader.Leader, partition uint32) (uint64, error) {
 	if err := l.TrimLanes(ctx); err != nil {
 		return 0, err
@@ -114,6 +115,7 @@ func (ad *Admin) handleBarrier(ctx context.Context, _ peer.NodeID, body []byte) 
 	return route.MustJSON(index), nil
 }
 
+// compactHere compacts the stores of this node.
 func (ad *Admin) compactHere(ctx context.Context, req compactRequest) (done Compacted, err error) {
 	if done.Before, err = ad.host.DiskBytes(); err != nil {
 		return done, err

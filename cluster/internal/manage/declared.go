@@ -57,7 +57,7 @@ func (fl *Flow) declareSchedule(ctx context.Context, signal leader.SignalRequest
 		}
 		return a, err
 	}
-	if c.Gone = fl.hosts.GoneReleases(hub, s.Releases); !s.Heeds(c) {
+	if c.Gone = fl.hosts.RetiredReleases(hub, s.Releases); !s.Heeds(c) {
 		return a, nil
 	}
 	return fl.sendToSchedule(ctx, signal, s, c)
@@ -78,7 +78,7 @@ func (fl *Flow) DeclareQueue(ctx context.Context, hub history.TaskHub, d history
 		if err != nil && !errors.Is(err, leader.ErrNotFound) {
 			return true, err
 		}
-		switch gone := fl.hosts.GoneReleases(hub, q.Declarers.Heard); {
+		switch gone := fl.hosts.RetiredReleases(hub, q.Declarers.Heard); {
 		case d.Again && (q.Declared == nil || q.Declarers.Counts == d.Release): // an operator has deleted it, or nothing is new
 			return true, nil
 		case fl.hosts.MayDeclare(hub, d.Release) && q.Declarers.YieldsTo(d.Release, gone):

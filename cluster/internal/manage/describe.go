@@ -200,6 +200,7 @@ func (ad *Admin) describeWithInfo(ctx context.Context) (Description, map[peer.No
 	return d, told, nil
 }
 
+// describeNode combines what the layout, gossip and the node itself say. info is nil if the node did not answer.
 func describeNode(node layout.Node, members []gossip.Member, info *local.NodeInfo) NodeDescription {
 	d := NodeDescription{
 		Name: string(node.Name), State: NodeDead,
@@ -317,8 +318,8 @@ func (ad *Admin) Strained() bool {
 	return ad.feed.Strained()
 }
 
-// DescribePatience is how long a question about the cluster waits for each node.
-const DescribePatience = time.Second
+// AskTimeout is how long a question about the cluster waits for each node.
+const AskTimeout = time.Second
 
 // unopenedProblems returns what a node that does not answer has reported to any of the others.
 func unopenedProblems(name peer.NodeID, told map[peer.NodeID]*local.NodeInfo) []string {

@@ -29,6 +29,7 @@ func (ad *Admin) UndoDrain(ctx context.Context, name string) (version uint64, er
 	return ad.setDrain(ctx, name, true)
 }
 
+// setDrain marks a node as drained, or removes the mark.
 func (ad *Admin) setDrain(ctx context.Context, name string, undo bool) (version uint64, err error) {
 	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
 		return ad.setDrainAt(ctx, to, d.ClusterID, peer.NodeID(name), undo)
@@ -39,6 +40,7 @@ func (ad *Admin) setDrain(ctx context.Context, name string, undo bool) (version 
 	return ad.layouts.Current().Version, nil
 }
 
+// setDrainAt is one try of setDrain, with the node to as the leader of the system group.
 func (ad *Admin) setDrainAt(ctx context.Context, to peer.NodeID, cluster string, name peer.NodeID, undo bool) error {
 	learn := func() error {
 		if err := ad.control.Joiner.FetchLayout(ctx, to); err != nil {
@@ -54,7 +56,7 @@ func (ad *Admin) setDrainAt(ctx context.Context, to peer.NodeID, cluster string,
 	}
 	if err := ad.control.AskToDrain(ctx, to, cluster, name, undo); err != nil {
 		is := ErrDrainRefused
-		if isNoRefusal(err) {
+		if isTransient(err) {
 			is = rpc.ErrUnavailable
 		}
 		return fmt.Errorf("%w: by way of %s: %w", is, to, err)
@@ -136,7 +138,7 @@ func drainWaitsFor(name peer.NodeID, l *layout.Layout, told map[peer.NodeID]*loc
 	return append(all, info.Unfinished...)
 }
 
-// isNoRefusal reports whether a request to another node may succeed later, or has ended without an answer.
-func isNoRefusal(err error) bool {
+// isTransient reports whether a request to another node may succeed later, or has ended without an answer.
+func isTransient(err error) bool {
 	return rpc.Retryable(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }

@@ -84,7 +84,7 @@ func (rs *Runs) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, er
 				e.State = scheduled.HideSeed(e.Ref.ID, e.State)
 				size += len(e.State) + listItemBytes
 				if len(list.Entities) == limit || len(list.Entities) > 0 && size > listBytes {
-					list.Token = rs.formatToken(token{p.ID, req.After})
+					list.Token = rs.formatToken(pageToken{p.ID, req.After})
 					return list, nil
 				}
 				list.Entities, req.After = append(list.Entities, e), e.Ref.ID
@@ -98,32 +98,33 @@ func (rs *Runs) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, er
 	return list, nil
 }
 
-// token says where a page ended: in a partition, after an ID.
-type token struct {
+// pageToken says where a page ended: in a partition, after an ID.
+type pageToken struct {
 	partition uint32
 	after     history.InstanceID
 }
 
 // formatToken begins a token with the number of partitions, because a client may outlive a restore into another
 // number. The node must have a layout.
-func (rs *Runs) formatToken(t token) string {
+func (rs *Runs) formatToken(t pageToken) string {
 	partitions := uint16(len(rs.layouts.Current().Partitions))
 	b := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, partitions), uint16(t.partition))
 	return base64.RawURLEncoding.EncodeToString(append(b, t.after...))
 }
 
-func (rs *Runs) parseToken(text string) (token, error) {
+// parseToken is the opposite of formatToken. The empty text is the beginning of a list.
+func (rs *Runs) parseToken(text string) (pageToken, error) {
 	if text == "" {
-		return token{}, nil
+		return pageToken{}, nil
 	}
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) < 4 {
-		return token{}, fmt.Errorf("%w: the token %q is not one of a list of entities", leader.ErrInvalid, text)
+		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a list of entities", leader.ErrInvalid, text)
 	}
 	if partitions, l := int(binary.BigEndian.Uint16(b)), rs.layouts.Current(); partitions != 0 && l != nil && partitions != len(l.Partitions) {
-		return token{}, fmt.Errorf("%w: the token %q is not one of a cluster with %d partitions; list again from the beginning", leader.ErrInvalid, text, len(l.Partitions))
+		return pageToken{}, fmt.Errorf("%w: the token %q is not one of a cluster with %d partitions; list again from the beginning", leader.ErrInvalid, text, len(l.Partitions))
 	}
-	return token{uint32(binary.BigEndian.Uint16(b[2:])), history.InstanceID(b[4:])}, nil
+	return pageToken{uint32(binary.BigEndian.Uint16(b[2:])), history.InstanceID(b[4:])}, nil
 }
 
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.

@@ -37,7 +37,7 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 	if err != nil {
 		return list, err
 	}
-	parts, err := rs.listedPartitions()
+	parts, err := rs.partitions()
 	if err != nil {
 		return list, err
 	}
@@ -52,7 +52,7 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 			req.After = at.after
 		}
 		if len(list.Signals) >= entitiesPage || size >= listBytes {
-			list.Token = rs.formatToken(token{partition: p.ID})
+			list.Token = rs.formatToken(pageToken{partition: p.ID})
 			break
 		}
 		page, err := route.FailedSignals.Read(ctx, rs.router, req)
@@ -61,7 +61,7 @@ func (rs *Runs) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list F
 		}
 		list.Signals = append(list.Signals, page.Signals...)
 		if page.Next != "" {
-			list.Token = rs.formatToken(token{p.ID, page.Next})
+			list.Token = rs.formatToken(pageToken{p.ID, page.Next})
 			break
 		}
 		for _, f := range page.Signals {

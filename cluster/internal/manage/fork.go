@@ -31,17 +31,17 @@ type ForkRequest struct {
 // Fork starts a fork. It returns the position of the last event that the fork has, when all of it is
 // committed. Errors: those of [leader.Leader.History] and [leader.Leader.Fork].
 func (rp *Repairs) Fork(ctx context.Context, req ForkRequest) (event int64, err error) {
-	if err := rp.checkChoice(ctx, req.Undone, nil); err != nil {
+	if err := rp.checkRewindOptions(ctx, req.Undone, nil); err != nil {
 		return 0, err
 	}
 	fork := leader.ForkRequest{
 		Instance: leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As}, Execution: req.Execution, Of: req.Instance.ID, Identity: req.Identity,
 	}
-	var read longRead
-	defer read.give()
+	var read historyMemory
+	defer read.release()
 	var again scheduled.Reopening
-	if event, err = rp.past(ctx, req, &read, &fork, nil); err == nil {
-		again, err = rp.reopening(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
+	if event, err = rp.copyHistory(ctx, req, &read, &fork, nil); err == nil {
+		again, err = rp.askScheduleToReopen(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
 	}
 	if err == nil {
 		fork.Refusal, fork.Scheduled = rp.admission.Check(ctx, req.Instance.Hub), again.Scheduled
@@ -68,13 +68,13 @@ func (rp *Repairs) Fork(ctx context.Context, req ForkRequest) (event int64, err 
 // PreviewFork says what [Repairs.Fork] would do. It changes nothing. req.As may be empty.
 // Errors: [leader.ErrNotFound], [leader.ErrInvalid].
 func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.Preview, err error) {
-	if err := rp.checkChoice(ctx, req.Undone, nil); err != nil {
+	if err := rp.checkRewindOptions(ctx, req.Undone, nil); err != nil {
 		return p, err
 	}
-	var read longRead
-	defer read.give()
+	var read historyMemory
+	defer read.release()
 	var fork leader.ForkRequest
-	event, err := rp.past(ctx, req, &read, &fork, &p)
+	event, err := rp.copyHistory(ctx, req, &read, &fork, &p)
 	if err == nil {
 		_, err = partition.ReadFork(fork.Past, fork.Payloads, req.Instance.ID) // the checks of the fork's leader
 	}
@@ -83,7 +83,7 @@ func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.
 	}
 	var again scheduled.Reopening
 	if err == nil {
-		again, err = rp.reopening(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
+		again, err = rp.askScheduleToReopen(ctx, req.Instance, req.As, !req.Undone.AllowsRepeats())
 	}
 	switch {
 	case again.Refusal != "":
@@ -107,6 +107,7 @@ func (rp *Repairs) PreviewFork(ctx context.Context, req ForkRequest) (p history.
 	return p, nil
 }
 
+// checkFreeID returns an error unless a fork can have an ID.
 func (rp *Repairs) checkFreeID(ctx context.Context, ref leader.InstanceRef) error {
 	if err := history.ValidateOrchestrationID(ref.ID); err != nil {
 		return err
@@ -121,10 +122,10 @@ func (rp *Repairs) checkFreeID(ctx context.Context, ref leader.InstanceRef) erro
 // maxForkBytes is the longest history with which a fork can begin, in stored bytes. It travels in one message.
 const maxForkBytes = 32 << 20
 
-// past gives a fork the episodes with which it begins, and returns the position of their last event.
+// copyHistory gives a fork the episodes with which it begins, and returns the position of their last event.
 // These are all that end at req.Event or before, without the end of the orchestration. To redo undone steps, they
 // may be fewer. dry gets the plan, unless it is nil.
-func (rp *Repairs) past(ctx context.Context, req ForkRequest, read *longRead, fork *leader.ForkRequest, dry *history.Preview) (events int64, err error) {
+func (rp *Repairs) copyHistory(ctx context.Context, req ForkRequest, read *historyMemory, fork *leader.ForkRequest, dry *history.Preview) (events int64, err error) {
 	if req.Event < 1 {
 		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
@@ -137,7 +138,7 @@ func (rp *Repairs) past(ctx context.Context, req ForkRequest, read *longRead, fo
 	case in.OnWorker:
 		return 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", leader.ErrNotForkable)
 	case checks && in.Status.Ended():
-		notes, known, err := rp.missingNotes(ctx, req.Instance)
+		notes, known, err := rp.replaySagaNotes(ctx, req.Instance)
 		if err != nil {
 			return 0, err
 		}
@@ -187,7 +188,7 @@ func (rp *Repairs) past(ctx context.Context, req ForkRequest, read *longRead, fo
 		if page.NextEpisode == 0 {
 			return 0, fmt.Errorf("%w: there is no event %d; the history has %d", leader.ErrInvalid, req.Event, seen)
 		}
-		if err := read.take(ctx, rp.memory.Replays); err != nil {
+		if err := read.reserve(ctx, rp.memory.Replays); err != nil {
 			return 0, err
 		}
 		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
@@ -214,7 +215,7 @@ func (rp *Repairs) past(ctx context.Context, req ForkRequest, read *longRead, fo
 	}
 	last := ends[episodes-1]
 	if last.hasPlace {
-		refusal, err := rp.displacement(ctx, in, fork.QueueAge)
+		refusal, err := rp.queueRefusal(ctx, in, fork.QueueAge)
 		if err != nil {
 			return 0, err
 		}
@@ -240,8 +241,8 @@ func byEpisode(events []history.Event) [][]history.Event {
 	return all
 }
 
-// reopening returns what the schedule of an instance says if that runs again under the ID as.
-func (rp *Repairs) reopening(ctx context.Context, ref leader.InstanceRef, as history.InstanceID, avoidRepeats bool) (scheduled.Reopening, error) {
+// askScheduleToReopen returns what the schedule of an instance says if that runs again under the ID as.
+func (rp *Repairs) askScheduleToReopen(ctx context.Context, ref leader.InstanceRef, as history.InstanceID, avoidRepeats bool) (scheduled.Reopening, error) {
 	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: ref})
 	if err != nil {
 		return scheduled.Reopening{}, err

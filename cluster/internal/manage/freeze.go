@@ -69,6 +69,7 @@ func (ad *Admin) ThawCluster(ctx context.Context) error {
 	return err
 }
 
+// setFreeze begins or ends a freeze, and tells the partitions.
 func (ad *Admin) setFreeze(ctx context.Context, thaw bool) (version uint64, err error) {
 	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) (err error) {
 		if err = ad.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {

@@ -146,7 +146,7 @@ func (hs *Hubs) changeHub(ctx context.Context, name history.TaskHub, ask func(to
 			return fmt.Errorf("set task hub %q: %w", name, err)
 		} else if err != nil {
 			is := ErrHubRefused
-			if isNoRefusal(err) || ctx.Err() != nil {
+			if isTransient(err) || ctx.Err() != nil {
 				is = rpc.ErrUnavailable
 			}
 			return fmt.Errorf("%w: set task hub %q by way of %s: %w", is, name, to, err)
@@ -235,8 +235,8 @@ func (hs *Hubs) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 }
 
 const (
-	// emptyPatience is how long a node tries to empty a task hub.
-	emptyPatience = time.Minute
+	// emptyTimeout is how long a node tries to empty a task hub.
+	emptyTimeout = time.Minute
 	// emptyRest lets the leaders do other work between two steps.
 	emptyRest = 10 * time.Millisecond
 	// emptyPause is how long a task hub must stay empty, because a message may be on its way from one
@@ -248,7 +248,7 @@ const (
 // [Hubs.DeleteTaskHub], it leaves the settings alone. So every node accepts new instances at once, and
 // nothing more is deleted after the call. Errors: [rpc.ErrUnavailable], and the context's.
 func (hs *Hubs) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
-	ctx, cancel := context.WithTimeout(ctx, emptyPatience)
+	ctx, cancel := context.WithTimeout(ctx, emptyTimeout)
 	defer cancel()
 	for wasEmpty := false; ; {
 		done, err := hs.emptySome(ctx, hub)
@@ -272,7 +272,7 @@ func (hs *Hubs) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
 
 // emptySome ends or deletes some instances in each partition, and returns how many.
 func (hs *Hubs) emptySome(ctx context.Context, hub history.TaskHub) (int64, error) {
-	parts, err := hs.runs.listedPartitions()
+	parts, err := hs.runs.partitions()
 	if err != nil {
 		return 0, err
 	}

@@ -51,7 +51,7 @@ func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, e
 	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
 		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := rp.checkChoice(ctx, r.Change.Undone, r.Change.Guard); err != nil {
+	if err := rp.checkRewindOptions(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
 	}
 	if actions.Of(r.Change.Action).Activities {
@@ -64,7 +64,7 @@ func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, e
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
 	}
-	r.Change = rp.runs.atLevel(withGuard(r.Change)) // a node of the previous release may run the job
+	r.Change = rp.runs.limitToFormatLevel(withGuard(r.Change)) // a node of the previous release may run the job
 	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
 	if err != nil {
 		return 0, err
@@ -130,6 +130,7 @@ type JobRunner struct{ repairs *Repairs }
 // Use must be called before a job runs. The registry of a node needs the runner before the rooms exist.
 func (r *JobRunner) Use(repairs *Repairs) { r.repairs = repairs }
 
+// Page returns the next instances that a job must change.
 func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
 	list, err := r.repairs.runs.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
 	if err == nil && j.Change.Action == history.Rewind {
@@ -141,6 +142,7 @@ func (r *JobRunner) Page(ctx context.Context, j jobs.Job, after string, limit in
 	return ids, list.Cursor, err
 }
 
+// Matching returns those of the instances that still match the job's filter.
 func (r *JobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.InstanceID) (still []history.InstanceID, _ error) {
 	for _, id := range ids {
 		matches := false
@@ -161,6 +163,7 @@ func (r *JobRunner) Matching(ctx context.Context, j jobs.Job, ids []history.Inst
 // changeTimeout is how long a job waits for one instance, before it tries again.
 const changeTimeout = 30 * time.Second
 
+// bulkRewind describes a job of rewinds, so that it can leave children to the rewinds of their parents.
 func (r *JobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
 	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref leader.InstanceRef) ([]history.InstanceID, error) {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -189,8 +192,8 @@ func (r *JobRunner) refusedRewind(ctx context.Context, c history.Change, ref lea
 	return cmp.Or(err, refusal)
 }
 
-// change does to one instance what a job does to many, except for a purge.
-func (rp *Repairs) change(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) (err error) {
+// applyChange does to one instance what a job does to many, except for a purge.
+func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) (err error) {
 	switch c.Action {
 	case history.Cancel:
 		return rp.runs.Cancel(ctx, leader.CancelRequest{Instance: of, Reason: c.Reason, Identity: who})
@@ -226,6 +229,7 @@ func (rp *Repairs) change(ctx context.Context, c history.Change, of leader.Insta
 	return fmt.Errorf("%w: %w", leader.ErrInvalid, c.Validate()) // a job of a newer release
 }
 
+// Apply makes a job's change to one instance. It returns how many other instances a purge has deleted with it.
 func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
 	identity.ByActivity = true
 	timeout := changeTimeout
@@ -241,11 +245,11 @@ func (r *JobRunner) Apply(ctx context.Context, c history.Change, instance leader
 		}
 		return purged - 1, nil
 	}
-	err = r.repairs.change(ctx, c, instance, identity)
+	err = r.repairs.applyChange(ctx, c, instance, identity)
 	for after, refused := retryAfter(err); refused && ctx.Err() == nil; after, refused = retryAfter(err) {
 		select {
 		case <-time.After(after):
-			err = r.repairs.change(ctx, c, instance, identity)
+			err = r.repairs.applyChange(ctx, c, instance, identity)
 		case <-ctx.Done():
 		}
 	}

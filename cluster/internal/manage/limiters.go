@@ -14,7 +14,7 @@ import (
 
 // Limiters returns the limiters of a task hub, sorted by name. Errors: [rpc.ErrUnavailable].
 func (fl *Flow) Limiters(ctx context.Context, hub history.TaskHub) ([]history.LimiterState, error) {
-	parts, err := fl.runs.listedPartitions()
+	parts, err := fl.runs.partitions()
 	if err != nil {
 		return nil, err
 	}

@@ -57,24 +57,24 @@ func (rs *Runs) Instances(ctx context.Context, q InstancesQuery) (list Instances
 	size := 0
 	list.Instances, list.Cursor, list.Incomplete, err = listing[*leader.Instance]{
 		hash: filterHash(q.Hub, q.Filter),
-		compare: func(a, b place) int {
+		compare: func(a, b listPosition) int {
 			return partition.Position{Created: a.at, ID: a.id}.Compare(partition.Position{Created: b.at, ID: b.id})
 		},
-		place: func(in *leader.Instance) place { return place{in.Created, in.Ref.ID} },
+		place: func(in *leader.Instance) listPosition { return listPosition{in.Created, in.Ref.ID} },
 		full: func(in *leader.Instance) bool {
 			size += in.Bytes() + listItemBytes
 			return size > listBytes
 		},
-		read: func(part uint32, after place, limit int) ([]*leader.Instance, place, bool, error) {
+		read: func(part uint32, after listPosition, limit int) ([]*leader.Instance, listPosition, bool, error) {
 			page, err := route.Instances.Read(ctx, rs.router, leader.InstancesRequest{
 				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
 			})
-			return page.Instances, place{page.Next.Created, page.Next.ID}, page.Incomplete, err
+			return page.Instances, listPosition{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},
 	}.page(rs, q.Cursor, q.Limit)
 	hints := dispatch.NameHints{}
 	for _, in := range list.Instances {
-		*in = rs.explainer.WithWorkers(*in, hints)
+		*in = rs.explainer.Instance(*in, hints)
 	}
 	return list, err
 }
@@ -101,7 +101,7 @@ func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (InstanceCount
 	if err := prepareFilter(&q.Filter); err != nil {
 		return counts, err
 	}
-	parts, err := rs.listedPartitions()
+	parts, err := rs.partitions()
 	if err != nil {
 		return counts, err
 	}
@@ -162,21 +162,21 @@ type EndedList struct {
 func (rs *Runs) EndedInstances(ctx context.Context, q EndedQuery) (list EndedList, err error) {
 	list.Instances, list.Cursor, list.Incomplete, err = listing[leader.EndedInstance]{
 		hash:    xxhash.Sum64String("ended in " + string(q.Hub)),
-		compare: func(a, b place) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) },
-		place:   func(e leader.EndedInstance) place { return place{e.Completed, e.ID} },
+		compare: func(a, b listPosition) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) },
+		place:   func(e leader.EndedInstance) listPosition { return listPosition{e.Completed, e.ID} },
 		full:    func(leader.EndedInstance) bool { return false },
-		read: func(part uint32, after place, limit int) ([]leader.EndedInstance, place, bool, error) {
+		read: func(part uint32, after listPosition, limit int) ([]leader.EndedInstance, listPosition, bool, error) {
 			page, err := route.Ended.Read(ctx, rs.router, leader.EndedRequest{
 				Partition: part, Hub: q.Hub, Status: q.Status, Completed: q.Completed, After: leader.EndedInstance{ID: after.id, Completed: after.at}, Limit: limit,
 			})
-			return page.Instances, place{page.Next.Completed, page.Next.ID}, page.Incomplete, err
+			return page.Instances, listPosition{page.Next.Completed, page.Next.ID}, page.Incomplete, err
 		},
 	}.page(rs, q.Cursor, q.Limit)
 	return list, err
 }
 
-// place is the place of an orchestration in a list. The zero value is before the first one.
-type place struct {
+// listPosition is the place of an orchestration in a list. The zero value is before the first one.
+type listPosition struct {
 	at time.Time
 	id history.InstanceID
 }
@@ -184,16 +184,16 @@ type place struct {
 // listing is a list of orchestrations. Each partition has a part of it.
 type listing[T any] struct {
 	hash    uint64 // tells its cursors from those of other lists
-	compare func(a, b place) int
-	place   func(T) place
+	compare func(a, b listPosition) int
+	place   func(T) listPosition
 	full    func(T) bool // as in [merged]
 	// read reads a page of a part. next is where the next page begins; the zero value: there is none.
-	read func(partition uint32, after place, limit int) (items []T, next place, incomplete bool, err error)
+	read func(partition uint32, after listPosition, limit int) (items []T, next listPosition, incomplete bool, err error)
 }
 
 // page returns the page after a cursor, and the cursor for the next one; empty: there is none.
 func (l listing[T]) page(rs *Runs, after string, limit int) (items []T, next string, incomplete bool, err error) {
-	parts, err := rs.listedPartitions()
+	parts, err := rs.partitions()
 	if err != nil {
 		return nil, "", false, err
 	}
@@ -202,7 +202,7 @@ func (l listing[T]) page(rs *Runs, after string, limit int) (items []T, next str
 		return nil, "", false, err
 	}
 	var unlisted atomic.Bool
-	m := route.Merged[T, place]{Parts: len(parts), Compare: l.compare, Place: l.place, Full: l.full, Read: func(i int, after place, limit int) ([]T, *place, error) {
+	m := route.Merged[T, listPosition]{Parts: len(parts), Compare: l.compare, Place: l.place, Full: l.full, Read: func(i int, after listPosition, limit int) ([]T, *listPosition, error) {
 		items, next, incomplete, err := l.read(parts[i].ID, after, limit)
 		if err != nil {
 			return nil, nil, fmt.Errorf("list orchestrations of partition %d: %w", parts[i].ID, err)
@@ -223,13 +223,13 @@ func (l listing[T]) page(rs *Runs, after string, limit int) (items []T, next str
 }
 
 // cursor says where a page ended: after the item at a place.
-func (l listing[T]) cursor(p place) string {
+func (l listing[T]) cursor(p listPosition) string {
 	b := binary.BigEndian.AppendUint64(nil, l.hash)
 	b = binary.BigEndian.AppendUint64(b, uint64(p.at.UnixNano()))
 	return base64.RawURLEncoding.EncodeToString(append(b, p.id...))
 }
 
-func (l listing[T]) parseCursor(text string) (p place, err error) {
+func (l listing[T]) parseCursor(text string) (p listPosition, err error) {
 	if text == "" {
 		return p, nil
 	}
@@ -240,7 +240,7 @@ func (l listing[T]) parseCursor(text string) (p place, err error) {
 	case binary.BigEndian.Uint64(b) != l.hash:
 		return p, fmt.Errorf("%w: the cursor belongs to a list with another filter; use the same filter for all pages", leader.ErrInvalid)
 	}
-	return place{time.Unix(0, int64(binary.BigEndian.Uint64(b[8:]))).UTC(), history.InstanceID(b[16:])}, nil
+	return listPosition{time.Unix(0, int64(binary.BigEndian.Uint64(b[8:]))).UTC(), history.InstanceID(b[16:])}, nil
 }
 
 // Pages of lists.
@@ -261,8 +261,8 @@ func pageLength(limit int) int {
 	return min(limit, maxListPage)
 }
 
-// listedPartitions returns the partitions, if the node has a layout.
-func (rs *Runs) listedPartitions() ([]layout.Partition, error) {
+// partitions returns the partitions, if the node has a layout.
+func (rs *Runs) partitions() ([]layout.Partition, error) {
 	l := rs.layouts.Current()
 	if l == nil {
 		return nil, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)

@@ -41,7 +41,7 @@ func (dg *Diagnosis) Overview(ctx context.Context, hub history.TaskHub) (history
 	o := sum.Overview()
 	o.LastHour = sumLastHour(answers, dg.clock())
 	for i := range o.Troubles {
-		dg.explainer.TroubleWithWorkers(hub, &o.Troubles[i])
+		dg.explainer.Trouble(hub, &o.Troubles[i])
 	}
 	err = route.InParallel(len(o.Troubles), func(i int) error {
 		if err := dg.checkFilter(ctx, hub, &o.Troubles[i]); err != nil {
@@ -160,7 +160,7 @@ func (dg *Diagnosis) CodeInUse(ctx context.Context, hub history.TaskHub) ([]hist
 	}
 	uses := sumCodeUses(parts, slices.Concat(dg.members.Versions(), dg.code.Versions(), dg.hosts.GoWorkerVersions(hub)))
 	for i, u := range uses {
-		uses[i].Workers = dg.explainer.WorkersFor(hub, u)
+		uses[i].Workers = dg.explainer.CountWorkers(hub, u)
 	}
 	return uses, nil
 }
@@ -197,7 +197,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 
 // sampleAll asks all partitions at once. They share the number of records.
 func sampleAll[A any](ctx context.Context, dg *Diagnosis, r *route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
-	parts, err := dg.runs.listedPartitions()
+	parts, err := dg.runs.partitions()
 	if err != nil {
 		return nil, err
 	}

@@ -53,6 +53,7 @@ func (rp *Repairs) Refusals(ctx context.Context, ref leader.InstanceRef) (map[hi
 	return all, nil
 }
 
+// validatePreview is like [history.Change.Validate], but accepts an event without a name.
 func validatePreview(c history.Change) error {
 	if c.Action == history.RetryNow || c.Action == history.Resolve {
 		return fmt.Errorf("%s needs the task of an activity", c.Action)
@@ -69,11 +70,12 @@ func validatePreview(c history.Change) error {
 	return errors.Join(c.Validate(), history.ValidateEventName(c.Event))
 }
 
+// preview says what a change would do to an orchestration. It starts from the forecast of the leader.
 func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
-	if err := rp.checkChoice(ctx, c.Undone, c.Guard); err != nil {
+	if err := rp.checkRewindOptions(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
-	c = rp.runs.atLevel(c)
+	c = rp.runs.limitToFormatLevel(c)
 	f, err := rp.forecast(ctx, req)
 	if c.Action == history.Purge && errors.Is(err, leader.ErrNotFound) { // only the status looks for the mark of the ID
 		if _, missing := rp.runs.Status(ctx, leader.StatusRequest{Instance: req.Instance}); missing != nil {
@@ -115,17 +117,19 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.For
 		} else if again.Refusal != "" {
 			return history.Preview{Refusal: preview.Sentences(again.Refusal)}, nil
 		}
-		ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+		ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 		defer cancel()
 		return rp.trees.PreviewRestart(ctx, f.Instance, c.NewIDs), nil
 	}
 	return preview.Of(c, f), nil
 }
 
+// forecast asks the leader of an instance for the facts from which a preview is made.
 func (rp *Repairs) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
 	return route.Forecast.Invoke(ctx, rp.router, req)
 }
 
+// previewEntityLetFail says what [Repairs.LetFail] would do to an entity.
 func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref leader.InstanceRef) (history.Preview, error) {
 	e, err := rp.runs.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
 	if err != nil {
@@ -140,6 +144,7 @@ func (rp *Repairs) previewEntityLetFail(ctx context.Context, ref leader.Instance
 	}}, nil
 }
 
+// previewEntityPurge says what [Runs.Purge] would do to an entity.
 func (rp *Repairs) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
 	e, err := rp.runs.DescribeEntity(ctx, ref)
 	var status leader.Entity

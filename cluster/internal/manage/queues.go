@@ -20,7 +20,7 @@ const maxListedQueues = 10_000
 // Queues returns the queues of a task hub, sorted by name. Errors: [rpc.ErrUnavailable], and
 // [leader.ErrTooLarge] if there are more than 10,000.
 func (fl *Flow) Queues(ctx context.Context, hub history.TaskHub) ([]history.QueueState, error) {
-	parts, err := fl.runs.listedPartitions()
+	parts, err := fl.runs.partitions()
 	if err != nil {
 		return nil, err
 	}

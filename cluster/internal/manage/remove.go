@@ -59,15 +59,15 @@ func (ad *Admin) RevokeNode(ctx context.Context, name string, force bool) (untol
 	if err := ad.RemoveNode(ctx, name, force); err != nil {
 		return nil, false, err
 	}
-	if pending, err := ad.stillWorks(ctx, peer.NodeID(name)); pending || err != nil {
+	if pending, err := ad.isStillNeeded(ctx, peer.NodeID(name)); pending || err != nil {
 		return nil, pending, err
 	}
 	untold, err = ad.revoke(ctx, control.Revocation{Node: name})
 	return untold, false, err
 }
 
-// stillWorks reports whether it would do harm to cut off a removed node.
-func (ad *Admin) stillWorks(ctx context.Context, name peer.NodeID) (bool, error) {
+// isStillNeeded reports whether it would do harm to cut off a removed node.
+func (ad *Admin) isStillNeeded(ctx context.Context, name peer.NodeID) (bool, error) {
 	if _, alive := ad.members.Get(name); !alive {
 		return false, nil
 	}
@@ -97,6 +97,7 @@ func (ad *Admin) Revocations(ctx context.Context) (certs.Revoked, error) {
 	return ad.layouts.Current().Revoked, nil
 }
 
+// revoke has the leader of the system group commit a revocation. It returns the nodes that could not be told.
 func (ad *Admin) revoke(ctx context.Context, r control.Revocation) (untold []string, err error) {
 	if err := ad.prepareRevocation(ctx); err != nil {
 		return nil, err
@@ -118,23 +119,23 @@ func (ad *Admin) prepareRevocation(ctx context.Context) error {
 	})
 }
 
-// deathPatience is how long it takes at most until the others have noticed that a node has stopped,
+// failureDetectionTime is how long it takes at most until the others have noticed that a node has stopped,
 // and its groups have new leaders.
-const deathPatience = 5 * time.Second
+const failureDetectionTime = 5 * time.Second
 
 // describeSettled describes the cluster. People stop a node and remove it right after, so it first
 // waits until the cluster has adapted to that.
 func (ad *Admin) describeSettled(ctx context.Context, name peer.NodeID) (Description, error) {
 	began := time.Now()
-	for deadline := began.Add(deathPatience); ; {
-		changed, stops := ad.changed.Wait(), ad.stopsNow(ctx, name)
+	for deadline := began.Add(failureDetectionTime); ; {
+		changed, stops := ad.changed.Wait(), ad.isGoingDown(ctx, name)
 		d, err := ad.Describe(ctx)
 		if err != nil || ad.layouts.Current().HasRemoved(name) { // a repeated request has nothing to wait for
 			return d, err
 		}
 		unled := slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" })
 		if m, alive := ad.members.Get(name); alive && m.Leaving && time.Since(began) < ad.stopGrace {
-			deadline = time.Now().Add(deathPatience) // it waits for its activities
+			deadline = time.Now().Add(failureDetectionTime) // it waits for its activities
 		}
 		if !unled && !stops || time.Now().After(deadline) {
 			return d, nil
@@ -148,13 +149,13 @@ func (ad *Admin) describeSettled(ctx context.Context, name peer.NodeID) (Descrip
 	}
 }
 
-// stopsNow reports whether a node counts as alive, but is stopping or does not answer.
-func (ad *Admin) stopsNow(ctx context.Context, name peer.NodeID) bool {
+// isGoingDown reports whether a node counts as alive, but is stopping or does not answer.
+func (ad *Admin) isGoingDown(ctx context.Context, name peer.NodeID) bool {
 	m, alive := ad.members.Get(name)
 	if !alive || m.Leaving {
 		return alive
 	}
-	ctx, cancel := context.WithTimeout(ctx, DescribePatience)
+	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	_, err := ad.askInfo(ctx, name)
 	return err != nil
@@ -196,8 +197,10 @@ func checkRemoval(d Description, name string, force bool) error {
 	return nil
 }
 
-// NeededBy returns the groups that still need this node.
-func (ad *Admin) NeededBy(ctx context.Context) ([]uint32, error) { return ad.groupsOn(ctx, ad.self) }
+// GroupsNeedingSelf returns the groups that still need this node.
+func (ad *Admin) GroupsNeedingSelf(ctx context.Context) ([]uint32, error) {
+	return ad.groupsOn(ctx, ad.self)
+}
 
 // groupsOn returns the groups that have a replica on a node, or may have one.
 func (ad *Admin) groupsOn(ctx context.Context, name peer.NodeID) ([]uint32, error) {

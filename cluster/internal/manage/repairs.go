@@ -61,6 +61,7 @@ func (rp *Repairs) repairActivities(ctx context.Context, c history.Change, of le
 	return nil
 }
 
+// repairActivity retries or resolves one activity, as a job's change says.
 func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a leader.PendingActivity, who leader.RequestIdentity) error {
 	if c.Action == history.RetryNow {
 		return rp.RetryNow(ctx, leader.RetryNowRequest{Activity: a, Identity: who})
@@ -108,7 +109,7 @@ func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (leader.Star
 	if !inPlace {
 		start.Replaces, start.Reuse = "", leader.ReusePolicy{}
 	}
-	again, err := rp.reopening(ctx, req.Instance, req.As, false)
+	again, err := rp.askScheduleToReopen(ctx, req.Instance, req.As, false)
 	if err != nil {
 		return leader.StartAnswer{}, err
 	}

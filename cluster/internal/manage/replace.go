@@ -81,7 +81,7 @@ func followsOrder(l *layout.Layout, node peer.NodeID, info *local.NodeInfo) bool
 func CheckReplace(ctx context.Context, l *layout.Layout, node peer.NodeID, askAll func(context.Context) map[peer.NodeID]*local.NodeInfo) (systemLeader peer.NodeID, err error) {
 	c := stopCheck{nodes: []peer.NodeID{node}, groups: l.Groups(), orders: l.Replace, forGood: true, leaders: make(map[uint32]local.ReplicaInfo)}
 	told := askAll(ctx)
-	for deadline := time.Now().Add(StopPatience); ; chans.Sleep(ctx, StopPause) {
+	for deadline := time.Now().Add(CatchUpTimeout); ; chans.Sleep(ctx, CatchUpPause) {
 		c.learn(told)
 		told = askAll(ctx)
 		switch reasons := c.cost(told).Partitions; {

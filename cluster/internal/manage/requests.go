@@ -64,7 +64,7 @@ func (rs *Runs) admitStart(ctx context.Context, req *leader.StartRequest) error 
 // Status reads an instance. It is linearizable.
 func (rs *Runs) Status(ctx context.Context, req leader.StatusRequest) (leader.Instance, error) {
 	in, err := route.Status.Invoke(ctx, rs.router, req)
-	return rs.explainer.WithWorkers(in, dispatch.NameHints{}), err
+	return rs.explainer.Instance(in, dispatch.NameHints{}), err
 }
 
 // Wait returns when the instance is as the request wants it.
@@ -77,7 +77,7 @@ func (rs *Runs) Wait(ctx context.Context, req leader.WaitRequest) (leader.Instan
 // the leader changes.
 func (rs *Runs) Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error) {
 	a, err := route.Watch.Await(ctx, rs.router, req)
-	a.Instance = rs.explainer.WithWorkers(a.Instance, dispatch.NameHints{})
+	a.Instance = rs.explainer.Instance(a.Instance, dispatch.NameHints{})
 	return a, err
 }
 
@@ -139,7 +139,7 @@ func (rs *Runs) Entity(ctx context.Context, req leader.EntityStatusRequest) (lea
 	e, err := route.Entity.Invoke(ctx, rs.router, req)
 	e.State = scheduled.HideSeed(req.Entity.ID, e.State)
 	if len(e.Causes) > 0 {
-		e.Causes, _ = rs.explainer.EntityWithWorkers(req.Entity, e.Causes)
+		e.Causes, _ = rs.explainer.EntityCauses(req.Entity, e.Causes)
 	}
 	return e, err
 }

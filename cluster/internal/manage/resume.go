@@ -23,6 +23,7 @@ func (ad *Admin) ResumeCluster(ctx context.Context) error {
 	return ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return ad.resumeAt(ctx, to, d) })
 }
 
+// resumeAt asks the leader of the system group to end the pause, and then tells all nodes.
 func (ad *Admin) resumeAt(ctx context.Context, to peer.NodeID, d Description) error {
 	if err := ad.control.AskToResume(ctx, to, d.ClusterID); err != nil {
 		return fmt.Errorf("%w: resume the cluster by way of %s: %w", rpc.ErrUnavailable, to, err)

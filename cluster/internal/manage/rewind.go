@@ -18,7 +18,7 @@ import (
 // committed. An instance that still claims its steps gets the decisions. Errors: those of
 // [leader.Leader.Rewind].
 func (rp *Repairs) Rewind(ctx context.Context, req leader.RewindRequest) error {
-	if err := rp.checkChoice(ctx, req.Undone, req.Guard); err != nil {
+	if err := rp.checkRewindOptions(ctx, req.Undone, req.Guard); err != nil {
 		return err
 	}
 	req.Guard = req.Guard.With() // a leader of the previous release guards only if there is one
@@ -50,14 +50,15 @@ func withGuard(c history.Change) history.Change {
 	return c
 }
 
-// checkChoice refuses an invalid choice for undone steps or an invalid guard, and waits for the layout.
-func (rp *Repairs) checkChoice(ctx context.Context, choice history.Undone, guard *history.Guard) error {
+// checkRewindOptions refuses an invalid choice for undone steps or an invalid guard, and waits for the layout.
+func (rp *Repairs) checkRewindOptions(ctx context.Context, choice history.Undone, guard *history.Guard) error {
 	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	return rp.router.AwaitLayout(ctx)
 }
 
+// planRewind finds out what a rewind would repeat, and what speaks against it.
 func (rp *Repairs) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
 	root, err := rp.forecast(ctx, leader.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
 	if err != nil {
@@ -66,15 +67,16 @@ func (rp *Repairs) planRewind(ctx context.Context, ref leader.InstanceRef, choic
 	return preview.Rewind(ctx, root, choice, guard, rp.rewindSource())
 }
 
+// rewindSource returns what the plan of a rewind reads from other partitions.
 func (rp *Repairs) rewindSource() preview.Source {
 	return preview.Source{
-		Forecast: rp.forecast, Notes: rp.missingNotes, UndoneAbove: rp.undoneAbove, WentOnAbove: rp.wentOnAbove,
-		Displacement: rp.displacement, Schedules: rp.flow.ScheduledRuns(),
+		Forecast: rp.forecast, Notes: rp.replaySagaNotes, UndoneAbove: rp.undoneByAncestors, WentOnAbove: rp.ancestorThatContinued,
+		Displacement: rp.queueRefusal, Schedules: rp.flow.ScheduledRuns(),
 	}
 }
 
-// undoneAbove implements [preview.Source].UndoneAbove.
-func (rp *Repairs) undoneAbove(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
+// undoneByAncestors implements [preview.Source].UndoneAbove.
+func (rp *Repairs) undoneByAncestors(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
 	const (
 		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
 		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
@@ -99,7 +101,7 @@ func (rp *Repairs) undoneAbove(ctx context.Context, child leader.Instance) (_ []
 		known := true
 		if err == nil && mayHaveUndone(parent.Status) && saga.MayLackNotes() {
 			saga = &partition.ParentSaga{Child: child.Ref.ID}
-			if saga.Notes, known, err = rp.missingNotes(ctx, ref); err == nil {
+			if saga.Notes, known, err = rp.replaySagaNotes(ctx, ref); err == nil {
 				err = rp.readEpisodes(ctx, ref, saga.Add)
 			}
 		}
@@ -126,8 +128,8 @@ func (rp *Repairs) undoneAbove(ctx context.Context, child leader.Instance) (_ []
 	return nil, clause, nil
 }
 
-// wentOnAbove implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
-func (rp *Repairs) wentOnAbove(ctx context.Context, child leader.Instance) (_ history.InstanceID, clause string, _ error) {
+// ancestorThatContinued implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
+func (rp *Repairs) ancestorThatContinued(ctx context.Context, child leader.Instance) (_ history.InstanceID, clause string, _ error) {
 	for range history.MaxDepth {
 		if child.Parent == nil || child.Parent.Instance.IsEntity() {
 			break
@@ -164,8 +166,8 @@ func mayHaveUndone(s history.Status) bool { return s == history.Failed || s == h
 
 // readEpisodes calls add with each episode of a history.
 func (rp *Repairs) readEpisodes(ctx context.Context, ref leader.InstanceRef, add func([]history.Event) error) error {
-	var read longRead
-	defer read.give()
+	var read historyMemory
+	defer read.release()
 	for next := (leader.HistoryRequest{Instance: ref}); ; {
 		page, err := rp.runs.History(ctx, next)
 		if err != nil {
@@ -179,15 +181,15 @@ func (rp *Repairs) readEpisodes(ctx context.Context, ref leader.InstanceRef, add
 		if page.NextEpisode == 0 {
 			return nil
 		}
-		if err := read.take(ctx, rp.memory.Replays); err != nil {
+		if err := read.reserve(ctx, rp.memory.Replays); err != nil {
 			return err
 		}
 		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
 	}
 }
 
-// missingNotes lets the code replay a history of an earlier release. known is false if no code can do that.
-func (rp *Repairs) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes history.Notes, known bool, err error) {
+// replaySagaNotes lets the code replay a history of an earlier release. known is false if no code can do that.
+func (rp *Repairs) replaySagaNotes(ctx context.Context, ref leader.InstanceRef) (notes history.Notes, known bool, err error) {
 	answer, err := rp.runs.Query(ctx, leader.QueryRequest{Instance: ref, Name: history.NotesQuery})
 	if errors.Is(err, leader.ErrUnbound) || errors.Is(err, leader.ErrNoHandler) || answer.Failure != nil {
 		return nil, false, nil
@@ -201,9 +203,9 @@ func (rp *Repairs) missingNotes(ctx context.Context, ref leader.InstanceRef) (no
 	return notes, true, nil
 }
 
-// displacement returns why the queue of a run would not take it back at an age, or "". A newer run may still come
+// queueRefusal returns why the queue of a run would not take it back at an age, or "". A newer run may still come
 // afterwards, so the owner checks again when the run asks.
-func (rp *Repairs) displacement(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
+func (rp *Repairs) queueRefusal(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
 	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil {
 		return "", nil
 	}

@@ -18,9 +18,9 @@ import (
 // A cluster may lose data if a node stops that should not, so [Admin.SafeToStop] remembers nothing:
 // it asks all nodes each time.
 const (
-	// StopPatience is how long replicas may take to get what their leaders had committed.
-	StopPatience = 2 * time.Second
-	StopPause    = 100 * time.Millisecond
+	// CatchUpTimeout is how long replicas may take to get what their leaders had committed.
+	CatchUpTimeout = 2 * time.Second
+	CatchUpPause   = 100 * time.Millisecond
 )
 
 // StopCost says what the cluster would lose if a node stopped now, one sentence in each string.
@@ -62,7 +62,7 @@ func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (StopCost
 		c.nodes = append(c.nodes, peer.NodeID(node))
 	}
 	c.learn(ad.askAll(ctx))
-	for deadline := time.Now().Add(StopPatience); ; {
+	for deadline := time.Now().Add(CatchUpTimeout); ; {
 		// What the replicas say now is compared with what their leaders said before.
 		told := ad.askAll(ctx)
 		if ctx.Err() != nil { // some had no time to answer
@@ -83,7 +83,7 @@ func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (StopCost
 		if len(cost.Partitions) > 0 && !time.Now().After(deadline) {
 			c.learn(told)
 			select {
-			case <-time.After(StopPause):
+			case <-time.After(CatchUpPause):
 				continue
 			case <-ctx.Done():
 			}
@@ -206,28 +206,29 @@ func (c *stopCheck) leavesOnlyDrained(l *layout.Layout, told map[peer.NodeID]*lo
 }
 
 // boundOnlyThere returns the functions of the nodes that no other one binds, apart from drained ones.
-func (c *stopCheck) boundOnlyThere(told map[peer.NodeID]*local.NodeInfo) (only []function) {
+func (c *stopCheck) boundOnlyThere(told map[peer.NodeID]*local.NodeInfo) (only []boundFunction) {
 	for _, node := range c.nodes {
 		if info := told[node]; info != nil {
-			only = append(only, slices.DeleteFunc(functionsOf(info), func(f function) bool { return slices.Contains(only, f) })...)
+			only = append(only, slices.DeleteFunc(functionsOf(info), func(f boundFunction) bool { return slices.Contains(only, f) })...)
 		}
 	}
 	for name, info := range told {
 		if !slices.Contains(c.nodes, name) && !slices.Contains(info.Drained, name) {
 			elsewhere := functionsOf(info)
-			only = slices.DeleteFunc(only, func(f function) bool { return slices.Contains(elsewhere, f) })
+			only = slices.DeleteFunc(only, func(f boundFunction) bool { return slices.Contains(elsewhere, f) })
 		}
 	}
 	return only
 }
 
-func functionsOf(info *local.NodeInfo) (all []function) {
+// functionsOf returns all code that a node binds.
+func functionsOf(info *local.NodeInfo) (all []boundFunction) {
 	for _, f := range []struct {
 		kind  string
 		names []string
 	}{{"orchestration", info.Orchestrations}, {"orchestration", info.Versions}, {"activity", info.Activities}, {"entity", info.Entities}} {
 		for _, name := range f.names {
-			all = append(all, function{f.kind, name})
+			all = append(all, boundFunction{f.kind, name})
 		}
 	}
 	return all

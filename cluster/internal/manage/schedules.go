@@ -53,8 +53,8 @@ var (
 
 // Pauses between two looks for the answer of a schedule.
 const (
-	firstLook = 2 * time.Millisecond
-	lastLook  = 200 * time.Millisecond
+	firstPollPause = 2 * time.Millisecond
+	maxPollPause   = 200 * time.Millisecond
 )
 
 // ChangeSchedule changes a schedule, or creates one. who must have an ID. A repeated request changes nothing
@@ -114,6 +114,7 @@ func (fl *Flow) sendToSchedule(ctx context.Context, signal leader.SignalRequest,
 	return a, err
 }
 
+// checkCommand returns a [leader.ErrInvalid] unless a command can be sent to a schedule.
 func checkCommand(name string, c schedule.Command) error {
 	err := schedule.ValidateName(name)
 	if err == nil {
@@ -157,7 +158,7 @@ func (fl *Flow) confirmDelete(ctx context.Context, signal leader.SignalRequest) 
 
 // awaitAnswer waits until a schedule has answered a command that was committed. before is its state before that.
 func (fl *Flow) awaitAnswer(ctx context.Context, entity leader.InstanceRef, before *schedule.State, name string, c schedule.Command) (schedule.Answer, error) {
-	for pause := firstLook; ; pause = min(2*pause, lastLook) {
+	for pause := firstPollPause; ; pause = min(2*pause, maxPollPause) {
 		e, err := fl.runs.Entity(ctx, leader.EntityStatusRequest{Entity: entity, State: true})
 		if err != nil {
 			return schedule.Answer{}, err
@@ -211,6 +212,7 @@ func (fl *Flow) Schedule(ctx context.Context, hub history.TaskHub, name string) 
 	return s.View(time.Now().UTC()), nil
 }
 
+// readSchedule returns the state of a schedule. It is empty after an error. Error: [leader.ErrNotFound].
 func (fl *Flow) readSchedule(ctx context.Context, hub history.TaskHub, name string) (*schedule.State, error) {
 	e, err := fl.runs.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, State: true})
 	if err != nil {
@@ -219,6 +221,7 @@ func (fl *Flow) readSchedule(ctx context.Context, hub history.TaskHub, name stri
 	return decodeSchedule(name, e)
 }
 
+// ScheduledRuns returns what connects runs with the schedules that have started them.
 func (fl *Flow) ScheduledRuns() scheduled.Runs {
 	return scheduled.Runs{Read: fl.readSchedule, Change: fl.ChangeSchedule, Status: fl.runs.Status, Log: fl.log}
 }

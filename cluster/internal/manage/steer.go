@@ -19,10 +19,11 @@ func (rs *Runs) Suspend(ctx context.Context, req leader.SuspendRequest) error {
 	return err
 }
 
+// suspendsFamilies reports whether all nodes can suspend the children of an instance with it.
 func (rs *Runs) suspendsFamilies() bool { return rs.layouts.FormatLevel() >= history.FamilyLevel }
 
-// atLevel returns what a change does at the format level of the cluster. The node must have a layout.
-func (rs *Runs) atLevel(c history.Change) history.Change {
+// limitToFormatLevel returns what a change does at the format level of the cluster. The node must have a layout.
+func (rs *Runs) limitToFormatLevel(c history.Change) history.Change {
 	c.Recursive = c.Recursive && (c.Action != history.Suspend || rs.suspendsFamilies())
 	return c
 }

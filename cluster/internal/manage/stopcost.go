@@ -11,16 +11,16 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// function is code that a node binds.
-type function struct{ kind, name string }
+// boundFunction is code that a node binds.
+type boundFunction struct{ kind, name string }
 
 // builtIn reports whether the code comes with Reprise: jobs, schedules, durable HTTP.
-func (f function) builtIn() bool { return strings.HasPrefix(f.name, "reprise.") }
+func (f boundFunction) builtIn() bool { return strings.HasPrefix(f.name, "reprise.") }
 
 // codeCost returns the reasons not to stop the only node that binds some functions. Built-in ones count only
 // while they are in use: after a rollback, the last node with the newer release is the only one with its features.
 // If the partitions are a reason already, it is not worth the search.
-func (ad *Admin) codeCost(ctx context.Context, node string, only []function, search bool) (reasons []string) {
+func (ad *Admin) codeCost(ctx context.Context, node string, only []boundFunction, search bool) (reasons []string) {
 	for _, f := range only {
 		reason := fmt.Sprintf("only %s can run the %s %s", node, f.kind, f.name)
 		if f.builtIn() {
@@ -41,9 +41,9 @@ func (ad *Admin) codeCost(ctx context.Context, node string, only []function, sea
 }
 
 // inUse reports whether an instance of any task hub needs a built-in function now.
-func (ad *Admin) inUse(ctx context.Context, f function) (bool, error) {
+func (ad *Admin) inUse(ctx context.Context, f boundFunction) (bool, error) {
 	if strings.HasPrefix(f.name, jobs.Orchestration.Name()) { // a job needs its activities, too
-		return ad.inUseBy(ctx, jobs.Hub, function{"orchestration", jobs.Orchestration.Name()})
+		return ad.inUseBy(ctx, jobs.Hub, boundFunction{"orchestration", jobs.Orchestration.Name()})
 	}
 	counts, err := ad.router.CountHubs(ctx, ad.layouts.Current(), "")
 	if err != nil {
@@ -57,7 +57,8 @@ func (ad *Admin) inUse(ctx context.Context, f function) (bool, error) {
 	return false, nil
 }
 
-func (ad *Admin) inUseBy(ctx context.Context, hub history.TaskHub, f function) (bool, error) {
+// inUseBy is inUse for one task hub.
+func (ad *Admin) inUseBy(ctx context.Context, hub history.TaskHub, f boundFunction) (bool, error) {
 	filter := history.Filter{Name: f.name, Status: []history.Status{history.Pending, history.Running, history.Suspended}}
 	switch f.kind {
 	case "activity":
@@ -81,7 +82,7 @@ func (ad *Admin) activityCost(ctx context.Context, node peer.NodeID, info *local
 	if info == nil { // it does not answer, so its attempts are lost already
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, DescribePatience)
+	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
-	return ad.hosts.CutOffAttempts(ctx, node, ad.access.Sees(ctx, "*"))
+	return ad.hosts.DescribeInterruptions(ctx, node, ad.access.Sees(ctx, "*"))
 }

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// systemPatience is how long a request waits for a leader of the system group. A client gives an attempt more
+	// systemLeaderTimeout is how long a request waits for a leader of the system group. A client gives an attempt more
 	// time, so it learns the cause.
-	systemPatience = 3 * time.Second
-	systemPause    = 100 * time.Millisecond
+	systemLeaderTimeout = 3 * time.Second
+	systemPause         = 100 * time.Millisecond
 )
 
 // atSystemLeader calls ask with the leader of the system group, and again while the leadership moves, which it also
 // does in a healthy cluster. So it must be safe to repeat ask. Errors: those of ask, and ErrUnavailable.
 func (ad *Admin) atSystemLeader(ctx context.Context, ask func(to peer.NodeID, d Description) error) error {
-	for deadline := time.Now().Add(systemPatience); ; {
+	for deadline := time.Now().Add(systemLeaderTimeout); ; {
 		d, err := ad.Describe(ctx)
 		if err != nil {
 			return err

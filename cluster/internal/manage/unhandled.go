@@ -85,6 +85,7 @@ func kindsToList(f *history.UnhandledFilter) ([]history.UnhandledKind, error) {
 	}), validate(*id)
 }
 
+// unhandledOfKind returns a page of the items of one kind.
 func (rs *Runs) unhandledOfKind(ctx context.Context, q UnhandledQuery, kind history.UnhandledKind, token string) (FailedSignalsList, error) {
 	switch {
 	case kind == history.UnhandledCheck:
@@ -98,6 +99,7 @@ func (rs *Runs) unhandledOfKind(ctx context.Context, q UnhandledQuery, kind hist
 	})
 }
 
+// stepsToCheck returns a page of the steps whose effects a person must check.
 func (rs *Runs) stepsToCheck(ctx context.Context, q UnhandledQuery, cursor string) (list FailedSignalsList, err error) {
 	var runs InstancesList
 	if q.Filter.ID == "" {

@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// upgradePatience is how long an upgrade may take: a write on the disk of each node, and a
+// upgradeTimeout is how long an upgrade may take: a write on the disk of each node, and a
 // change of the layout.
-const upgradePatience = 10 * time.Second
+const upgradeTimeout = 10 * time.Second
 
 // UpgradeCluster raises the format level of the cluster to the newest that all nodes know, and
 // returns it. If no node knows a newer one, it returns the present level.
@@ -40,11 +40,11 @@ func (ad *Admin) UpgradeCluster(ctx context.Context) (int, error) {
 
 // askToRaise asks the leader of the system group to raise the format level by one.
 func (ad *Admin) askToRaise(ctx context.Context, to peer.NodeID, cluster string, level int) error {
-	ctx, cancel := context.WithTimeout(ctx, upgradePatience)
+	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
 	if err := ad.control.AskToRaise(ctx, to, cluster, level); err != nil {
 		is := ErrUpgradeRefused
-		if isNoRefusal(err) || ctx.Err() != nil {
+		if isTransient(err) || ctx.Err() != nil {
 			is = rpc.ErrUnavailable
 		}
 		return fmt.Errorf("%w: raise the format level from %d to %d by way of %s: %w", is, level-1, level, to, err)

@@ -48,18 +48,18 @@ type Diagnosis struct {
 	differing schedules.Differing // finds the schedules that differ from their code
 }
 
-// failoverPatience is how long [Diagnosis.Why] and previews wait for a leader. It is longer than a failover.
-const failoverPatience = 4 * time.Second
+// failoverTimeout is how long [Diagnosis.Why] and previews wait for a leader. It is longer than a failover.
+const failoverTimeout = 4 * time.Second
 
 // Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not
 // an error. Errors: [leader.ErrNotFound], and [rpc.ErrUnavailable] while this node belongs to no cluster.
 func (dg *Diagnosis) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error) {
 	return why.Explain(ref.Hub, ref.ID, func(id history.InstanceID) (why.Facts, error) {
-		facts, err := dg.facts(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
+		facts, err := dg.readFacts(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
 		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
-		facts.Causes = dg.explainer.WithCuts(ref.Hub, id, facts.Causes)
+		facts.Causes = dg.explainer.WithLostConnections(ref.Hub, id, facts.Causes)
 		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
 			return dg.hosts.CodecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
@@ -71,7 +71,7 @@ func (dg *Diagnosis) Why(ctx context.Context, ref leader.InstanceRef) (why.Answe
 			return dg.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
 		}
 		facts.Meant = func(c history.Cause) string {
-			return dg.explainer.Meant(history.WorkOf(ref.Hub, c.Name, c.Version), c, dispatch.NameHints{})
+			return dg.explainer.SimilarName(history.WorkOf(ref.Hub, c.Name, c.Version), c, dispatch.NameHints{})
 		}
 		return facts, err
 	})
@@ -79,7 +79,7 @@ func (dg *Diagnosis) Why(ctx context.Context, ref leader.InstanceRef) (why.Answe
 
 // rewindPreviews implements [why.Facts].Preview. All calls share one time limit.
 func (dg *Diagnosis) rewindPreviews(ctx context.Context, hub history.TaskHub) func(history.InstanceID, history.Change) (history.Preview, error) {
-	deadline := sync.OnceValue(func() time.Time { return time.Now().Add(failoverPatience) })
+	deadline := sync.OnceValue(func() time.Time { return time.Now().Add(failoverTimeout) })
 	return func(id history.InstanceID, c history.Change) (history.Preview, error) {
 		ctx, cancel := context.WithDeadline(ctx, deadline())
 		defer cancel()
@@ -91,22 +91,23 @@ func (dg *Diagnosis) rewindPreviews(ctx context.Context, hub history.TaskHub) fu
 	}
 }
 
-// facts asks the leader of an instance.
-func (dg *Diagnosis) facts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
+// readFacts asks the leader of an instance.
+func (dg *Diagnosis) readFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
 	read := dg.orchestrationFacts
 	if ref.ID.IsEntity() {
 		read = dg.entityFacts
 	}
-	limited, cancel := context.WithTimeout(ctx, failoverPatience)
+	limited, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	facts, err := read(limited, ref)
 	unanswered := errors.Is(err, route.ErrNoLeader) || errors.Is(err, context.DeadlineExceeded)
 	if p, known := dg.router.PartitionOf(ref); unanswered && known && ctx.Err() == nil {
-		return why.Facts{Causes: []history.Cause{dg.leaderless(p)}}, nil
+		return why.Facts{Causes: []history.Cause{dg.noLeaderCause(p)}}, nil
 	}
 	return facts, err
 }
 
+// orchestrationFacts reads what [Diagnosis.Why] needs to know of an orchestration.
 func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
 	in, err := dg.runs.Status(ctx, leader.StatusRequest{Instance: ref})
 	if err != nil {
@@ -116,7 +117,7 @@ func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref leader.Instance
 	if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.More == 0 }) && !in.Status.Ended() {
 		in.Causes = []history.Cause{{Kind: history.WaitsForCancel, Since: in.Updated, Until: in.Deadline}}
 	}
-	in.Causes = dg.explainer.CausesWithDrains(history.WorkOf(ref.Hub, in.Name, in.Version), in.Causes)
+	in.Causes = dg.explainer.WithDrains(history.WorkOf(ref.Hub, in.Name, in.Version), in.Causes)
 	dg.addQueuePositions(ctx, ref, in.Causes)
 	return why.Facts{
 		Name: in.Name, Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Sections: in.Sections, OnWorker: in.OnWorker, Quiet: in.Quiet, Workers: in.Workers,
@@ -126,14 +127,15 @@ func (dg *Diagnosis) orchestrationFacts(ctx context.Context, ref leader.Instance
 	}, nil
 }
 
+// entityFacts reads what [Diagnosis.Why] needs to know of an entity.
 func (dg *Diagnosis) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
 	e, err := route.Entity.Invoke(ctx, dg.router, leader.EntityStatusRequest{Entity: ref})
 	if err != nil {
 		return why.Facts{}, err
 	}
-	causes, workers := dg.explainer.EntityWithWorkers(ref, e.Causes)
+	causes, workers := dg.explainer.EntityCauses(ref, e.Causes)
 	name, _ := ref.ID.Entity()
-	causes = dg.explainer.CausesWithDrains(history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}, causes)
+	causes = dg.explainer.WithDrains(history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}, causes)
 	if e.LockedBy != "" {
 		causes = append(causes, history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy), Task: &e.Section})
 	}
@@ -144,8 +146,8 @@ func (dg *Diagnosis) entityFacts(ctx context.Context, ref leader.InstanceRef) (w
 	return why.Facts{Causes: causes, Workers: workers, LostNode: node, HeldUntil: until}, nil
 }
 
-// leaderless is the cause of all instances in a partition whose leader does not answer.
-func (dg *Diagnosis) leaderless(partition uint32) history.Cause {
+// noLeaderCause is the cause of all instances in a partition whose leader does not answer.
+func (dg *Diagnosis) noLeaderCause(partition uint32) history.Cause {
 	p, _ := dg.layouts.Current().Group(partition)
 	var nodes []string
 	for _, name := range p.Replicas {
@@ -169,7 +171,7 @@ func (dg *Diagnosis) workerOf(ctx context.Context, ref leader.InstanceRef, c his
 		return w
 	}
 	// The attempt may just have ended, or its worker may just have claimed it.
-	again, err := dg.facts(ctx, ref)
+	again, err := dg.readFacts(ctx, ref)
 	if err != nil || !slices.ContainsFunc(again.Causes, func(now history.Cause) bool {
 		return now.State == history.ActivityRunning && *now.Task == *c.Task && now.Attempt == c.Attempt && now.Began.Equal(c.Began) && now.Node == c.Node
 	}) {
@@ -178,8 +180,8 @@ func (dg *Diagnosis) workerOf(ctx context.Context, ref leader.InstanceRef, c his
 	return &history.Worker{Go: &history.GoWorker{}}
 }
 
-// positionPatience is how long [Diagnosis.Why] waits for the owner of a queue.
-const positionPatience = 2 * time.Second
+// positionTimeout is how long [Diagnosis.Why] waits for the owner of a queue.
+const positionTimeout = 2 * time.Second
 
 // addQueuePositions adds what the owner of its queue knows to the causes of an instance.
 func (dg *Diagnosis) addQueuePositions(ctx context.Context, ref leader.InstanceRef, causes []history.Cause) {
@@ -187,7 +189,7 @@ func (dg *Diagnosis) addQueuePositions(ctx context.Context, ref leader.InstanceR
 	if i < 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, positionPatience)
+	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()
 	c := &causes[i]
 	a, err := route.QueuePosition.Invoke(ctx, dg.router, leader.PositionRequest{Instance: ref, Queue: c.Target, Key: c.Queue.Key})

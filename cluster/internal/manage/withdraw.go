@@ -22,6 +22,7 @@ func (hs *Hubs) MoveRuns(ctx context.Context, hub history.TaskHub, release strin
 	return hs.withdraw(ctx, hub, release, false, true)
 }
 
+// withdraw withdraws a release, or with undo gives it work again. With move, other releases may take its runs.
 func (hs *Hubs) withdraw(ctx context.Context, hub history.TaskHub, release string, undo, move bool) error {
 	if err := checkHubOfWorkers(hub); err != nil {
 		return err

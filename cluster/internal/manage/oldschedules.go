@@ -18,10 +18,10 @@ import (
 // misreadLevel is the format level of release 0.3.
 const misreadLevel = 4
 
-// CorrectSchedules wakes the schedules whose expression release 0.3 has misread, so that they correct their days
+// CorrectOldSchedules wakes the schedules whose expression release 0.3 has misread, so that they correct their days
 // now and not after their next run. found is the layout that the start has found in the directory, or nil. That of a
 // paused restore does not show for long where it came from, so its nodes do this when the pause ends.
-func (hs *Hubs) CorrectSchedules(ctx context.Context, found *layout.Layout) {
+func (hs *Hubs) CorrectOldSchedules(ctx context.Context, found *layout.Layout) {
 	if found == nil || found.FormatLevel != misreadLevel && !found.Paused {
 		return
 	}
@@ -39,6 +39,7 @@ func (hs *Hubs) CorrectSchedules(ctx context.Context, found *layout.Layout) {
 	}
 }
 
+// wakeMisread wakes the misread schedules of all task hubs.
 func (hs *Hubs) wakeMisread(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 
 // Histories returns what preflight reads of a task hub.
 func (dg *Diagnosis) Histories(hub history.TaskHub) rollout.Source {
-	return allHubs{dg, []TaskHub{{Name: hub}}}
+	return preflightSource{dg, []TaskHub{{Name: hub}}}
 }
 
 // AllHistories returns what preflight reads of all task hubs, with the runs that their schedules will start.
@@ -26,11 +26,11 @@ func (dg *Diagnosis) AllHistories(ctx context.Context) (rollout.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rollout.WithSchedules(allHubs{dg, hubs}), nil
+	return rollout.WithSchedules(preflightSource{dg, hubs}), nil
 }
 
-// allHubs implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for all task hubs.
-type allHubs struct {
+// preflightSource implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for all task hubs.
+type preflightSource struct {
 	diagnosis *Diagnosis
 	hubs      []TaskHub
 }
@@ -38,7 +38,8 @@ type allHubs struct {
 // errListsIncomplete: see [InstancesList].Incomplete.
 var errListsIncomplete = errors.New("the cluster still lists the orchestrations of an older release")
 
-func (s allHubs) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
+// List returns the orchestrations that match a filter, one task hub after the other.
+func (s preflightSource) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
 	return func(yield func(replay.Instance, error) bool) {
 		for _, hub := range s.hubs {
 			if hub.Name == "" { // no task hub, but the default settings
@@ -67,11 +68,11 @@ func (s allHubs) List(ctx context.Context, f history.Filter) iter.Seq2[replay.In
 }
 
 // History ends early if the execution that replays it outgrows the node's memory.
-func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[history.Event, error] {
+func (s preflightSource) History(ctx context.Context, in replay.Instance) iter.Seq2[history.Event, error] {
 	return func(yield func(history.Event, error) bool) {
 		req := leader.HistoryRequest{Instance: leader.InstanceRef{Hub: in.Hub, ID: in.Instance}, Execution: in.Execution}
-		var read longRead
-		defer read.give()
+		var read historyMemory
+		defer read.release()
 		growth := memory.Replay{Heap: s.diagnosis.memory.Heap}
 		defer growth.Discard()
 		for more := true; more; more = req.FromEpisode != 0 {
@@ -80,7 +81,7 @@ func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[hist
 				err = replay.ErrGone
 			}
 			if err == nil && page.NextEpisode != 0 {
-				err = read.take(ctx, s.diagnosis.memory.Replays)
+				err = read.reserve(ctx, s.diagnosis.memory.Replays)
 			}
 			if err != nil {
 				yield(history.Event{}, err)
@@ -101,7 +102,7 @@ func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[hist
 }
 
 // Schedules leaves out those whose version is still to come. A program without it takes nothing away.
-func (s allHubs) Schedules(ctx context.Context) (map[history.TaskHub][]schedule.Start, error) {
+func (s preflightSource) Schedules(ctx context.Context) (map[history.TaskHub][]schedule.Start, error) {
 	all := make(map[history.TaskHub][]schedule.Start)
 	for _, hub := range s.hubs {
 		if hub.Name == "" { // no task hub, but the default settings
@@ -138,13 +139,14 @@ func (dg *Diagnosis) knowsVersion(ctx context.Context, work history.Work) (bool,
 	if slices.Contains(bound, work.Name+"@"+work.Version) {
 		return true, nil
 	}
-	for _, err := range (allHubs{dg, []TaskHub{{Name: work.Hub}}}).List(ctx, history.Filter{Name: work.Name, Version: work.Version}) {
+	for _, err := range (preflightSource{dg, []TaskHub{{Name: work.Hub}}}).List(ctx, history.Filter{Name: work.Name, Version: work.Version}) {
 		return err == nil, err
 	}
 	return false, nil
 }
 
-func (s allHubs) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {
+// States returns the states of all entities with a name.
+func (s preflightSource) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {
 	return func(yield func(replay.State, error) bool) {
 		for _, hub := range s.hubs {
 			if hub.Name == "" { // no task hub, but the default settings
@@ -168,7 +170,8 @@ func (s allHubs) States(ctx context.Context, name string) iter.Seq2[replay.State
 	}
 }
 
-func (s allHubs) Causes(ctx context.Context, of replay.State) ([]history.Cause, error) {
+// Causes returns what an entity waits for.
+func (s preflightSource) Causes(ctx context.Context, of replay.State) ([]history.Cause, error) {
 	e, err := s.diagnosis.runs.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: of.Hub, ID: of.Entity}})
 	return e.Causes, err
 }
