@@ -15,19 +15,22 @@ import (
 // group was recovered without the old replica, only that one has some of its data. Then a
 // person must delete the directory.
 
-// asideRoot is the directory with the replicas that were set aside. The name of each begins with
-// the group.
-func (h *Host) asideRoot() string { return h.fs.PathJoin(h.cfg.Dir, "aside") }
+// asideReplicas is the directory with the replicas that were set aside.
+type asideReplicas struct {
+	host *Host
+	dir  string // the name of each replica in it begins with the group
+}
 
 func asideName(g GroupID, id ServerID) string {
 	name, _, _ := strings.Cut(string(id), "@")
 	return fmt.Sprintf("%d-%s", g, name)
 }
 
-// setAside copies a replica into a directory of its own, durably.
-func (h *Host) setAside(g GroupID, id ServerID) error {
+// add copies a replica into a directory of its own, durably.
+func (a asideReplicas) add(g GroupID, id ServerID) error {
+	h := a.host
 	fs := h.fs
-	dir := fs.PathJoin(h.asideRoot(), asideName(g, id))
+	dir := fs.PathJoin(a.dir, asideName(g, id))
 	// The marks come last. If they are there, an earlier call was complete, and what the stores
 	// have now may be half deleted.
 	marksFile := fs.PathJoin(dir, "marks")
@@ -45,7 +48,7 @@ func (h *Host) setAside(g GroupID, id ServerID) error {
 	stateOptions.DisableWAL = true
 	err := errors.Join(h.log.checkpoint(g, logDir, span), h.state.Checkpoint(stateDir, span))
 	if err == nil {
-		err = errors.Join(h.keepOnly(logDir, logOptions, g), h.keepOnly(stateDir, stateOptions, g))
+		err = errors.Join(a.keepOnly(logDir, logOptions, g), a.keepOnly(stateDir, stateOptions, g))
 	}
 	if err != nil {
 		return fmt.Errorf("set replica aside in %s: %w", dir, err)
@@ -58,7 +61,7 @@ func (h *Host) setAside(g GroupID, id ServerID) error {
 	k.others = nil
 	err = errors.Join(m.update(g, func(now *mark) { *now = k }), m.close())
 	if err == nil {
-		err = errors.Join(fs.Rename(marksFile+".new", marksFile), syncDir(fs, dir), syncDir(fs, h.asideRoot()), syncDir(fs, h.cfg.Dir))
+		err = errors.Join(fs.Rename(marksFile+".new", marksFile), syncDir(fs, dir), syncDir(fs, a.dir), syncDir(fs, h.cfg.Dir))
 	}
 	if err != nil {
 		return fmt.Errorf("set replica aside in %s: %w", dir, err)
@@ -78,8 +81,8 @@ func (s *logStore) checkpoint(g GroupID, dir string, span pebble.CheckpointOptio
 
 // keepOnly deletes the rows of other groups from a copy of a store. The copy has some of them, and
 // not always in their newest version.
-func (h *Host) keepOnly(dir string, o *pebble.Options, g GroupID) error {
-	db, err := h.openStore(dir, o)
+func (a asideReplicas) keepOnly(dir string, o *pebble.Options, g GroupID) error {
+	db, err := a.host.openStore(dir, o)
 	if err != nil {
 		return err
 	}
@@ -91,9 +94,10 @@ func (h *Host) keepOnly(dir string, o *pebble.Options, g GroupID) error {
 	return errors.Join(err, db.Close())
 }
 
-// dropAside deletes what was set aside of a group, after its replica got a vote.
-func (h *Host) dropAside(g GroupID, successor ServerID) {
-	names, err := h.fs.List(h.asideRoot())
+// drop deletes what was set aside of a group, after its replica got a vote.
+func (a asideReplicas) drop(g GroupID, successor ServerID) {
+	h := a.host
+	names, err := h.fs.List(a.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return
 	}
@@ -102,7 +106,7 @@ func (h *Host) dropAside(g GroupID, successor ServerID) {
 		if group != fmt.Sprint(uint32(g)) || ServerID(id).Lineage() != successor.Lineage() {
 			continue
 		}
-		dir := h.fs.PathJoin(h.asideRoot(), name)
+		dir := h.fs.PathJoin(a.dir, name)
 		// The marks first: without them, the directory is no replica.
 		err = errors.Join(err, h.fs.RemoveAll(h.fs.PathJoin(dir, "marks")), h.fs.RemoveAll(dir))
 		h.cfg.Logger.Info("deleted a replica that was set aside; its successor votes", "group", g, "dir", dir)

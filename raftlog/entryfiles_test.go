@@ -383,7 +383,7 @@ func TestCompactErasesFiledEntries(t *testing.T) {
 func TestAsideHasTheFiles(t *testing.T) {
 	h, l, fs := openFiledLog(t)
 	storeValues(t, l, 1, filed("a"))
-	if err := errors.Join(h.setAside(1, l.server), h.log.create(1, l.server)); err != nil {
+	if err := errors.Join(h.aside.add(1, l.server), h.log.create(1, l.server)); err != nil {
 		t.Fatal(err)
 	}
 	l, _ = storedValues(t, h)

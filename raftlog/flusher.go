@@ -206,7 +206,7 @@ func (g *Group) truncateWith(limit func(to uint64) uint64) error {
 	to = limit(to)
 	bytes := g.log.bytesAfter(0) - g.log.bytesAfter(to)
 	tooLittle := to-first+1 < uint64(cfg.TruncateEntries) && bytes < truncateBytes
-	if g.running() == nil || to < first || tooLittle && !g.host.freeing.Load() {
+	if g.running() == nil || to < first || tooLittle && !g.host.freer.active.Load() {
 		return nil
 	}
 	return g.log.truncate(to)

@@ -154,7 +154,7 @@ func (g *Group) configurationApplied(c raft.Configuration) {
 		}
 	}
 	if self {
-		g.host.dropAside(g.id, g.log.server)
+		g.host.aside.drop(g.id, g.log.server)
 	}
 	g.host.marks.forget(g.id, func(id ServerID) bool { return !contains(c, id) })
 	alone := self && voters == 1

@@ -51,9 +51,9 @@ type Host struct {
 	cause       atomic.Pointer[error] // the first error that was fatal
 	skipped     atomic.Uint64
 
-	short   chan struct{} // capacity 1: see [Host.FreeSpace]
-	freeing atomic.Bool   // set during a pass that frees space
-	noRoom  atomic.Bool   // a compaction has failed for lack of space, since the flusher's last round
+	aside  asideReplicas
+	freer  spaceFreer
+	noRoom atomic.Bool // a compaction has failed for lack of space, since the flusher's last round
 
 	journalBytes atomic.Uint64 // what the journal of each replica may take; 0: not known
 
@@ -76,10 +76,10 @@ func newHost(cfg Config) *Host {
 		streams: make(chan struct{}, 1),
 		senders: make(chan struct{}, snapshotSenders),
 		stop:    make(chan struct{}),
-		short:   make(chan struct{}, 1),
 		groups:  make(map[GroupID]*Group),
 		damaged: make(map[GroupID]string),
 	}
+	h.aside, h.freer.host, h.freer.asked = asideReplicas{h, cfg.FS.PathJoin(cfg.Dir, "aside")}, h, make(chan struct{}, 1)
 	h.fs = &diskFS{FS: cfg.FS, stall: cfg.StallTimeout, fatal: h.end, timed: cfg.TimeFsync}
 	h.open, h.closing = context.WithCancel(context.Background())
 	h.files, h.scrubber = newDamagedFiles(h), &scrubber{host: h, passing: make(chan struct{}, 1)}

@@ -49,7 +49,7 @@ func Open(cfg Config) (*Host, error) {
 	h.handle()
 	h.tasks.Go(func() { h.ages.run(h.stop) })
 	h.tasks.Go(h.files.run)
-	h.tasks.Go(h.keepFreeingSpace)
+	h.tasks.Go(h.freer.run)
 	if cfg.Sleeper == nil {
 		h.tasks.Go(h.scrubber.run)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -60,33 +61,42 @@ func nextCompactionBytes(m *pebble.Metrics, baseLevelBytes int64) int64 {
 }
 
 // FreeSpace makes the host free the space of deleted data soon. Call it again and again while space is short.
-func (h *Host) FreeSpace() { chans.Signal(h.short) }
+func (h *Host) FreeSpace() { chans.Signal(h.freer.asked) }
 
-// keepFreeingSpace answers FreeSpace until the host closes.
-func (h *Host) keepFreeingSpace() {
+// spaceFreer frees the space of deleted data while the disk is short of it.
+type spaceFreer struct {
+	host   *Host
+	asked  chan struct{} // capacity 1: see [Host.FreeSpace]
+	active atomic.Bool   // set during a pass
+}
+
+// run answers FreeSpace until the host closes.
+func (f *spaceFreer) run() {
+	h := f.host
 	for {
 		select {
 		case <-h.open.Done():
 			return
-		case <-h.short:
+		case <-f.asked:
 		}
-		if err := h.freeSpace(); err != nil && !h.ended() {
+		if err := f.pass(); err != nil && !h.ended() {
 			h.cfg.Logger.Warn("could not free the disk space of deleted data", "error", err)
 		}
 		chans.Sleep(h.open, freeingPause)
 	}
 }
 
-// freeSpace cuts the logs, and compacts the state store in slices. Unlike [Host.Compact], it needs little space, keeps
+// pass cuts the logs, and compacts the state store in slices. Unlike [Host.Compact], it needs little space, keeps
 // the log that followers usually get, and writes nothing again that is already in the last level.
-func (h *Host) freeSpace() (failed error) {
+func (f *spaceFreer) pass() (failed error) {
+	h := f.host
 	// Each step flushes. That must not fill level 0 while compactions have no room.
 	mayFlush := func() bool { return !h.ended() && !isLevel0Above(h.state, h.storeOptions(), 50) }
 	if !mayFlush() {
 		return nil
 	}
-	h.freeing.Store(true)
-	defer h.freeing.Store(false)
+	f.active.Store(true)
+	defer f.active.Store(false)
 	for _, g := range h.running() {
 		if g.log.sinceSnapshot() > h.cfg.TrailingLogBytes {
 			failed = errors.Join(failed, g.snapshot())

@@ -134,7 +134,7 @@ func (l *groupLog) joins(rec record) bool {
 // replaceByEmpty sets a replica aside, and creates an empty one in its place.
 func (h *Host) replaceByEmpty(log *groupLog, rec record, id ServerID) error {
 	if rec.applied > 0 || log.held() > 0 {
-		if err := h.setAside(log.group, log.server); err != nil {
+		if err := h.aside.add(log.group, log.server); err != nil {
 			return err
 		}
 	}
