@@ -69,7 +69,7 @@ func (n *Node) observe() {
 		if name != n.self {
 			n.log.Info("node left", "peer", name)
 		}
-		n.peerEnded(name)
+		n.warden.Gone(name)
 		n.hosts.Dispatcher.RemoveTarget(name, true)
 		n.rpc.PeerLost(name)
 		n.host.NodeLost(name)
@@ -86,7 +86,6 @@ func (n *Node) observe() {
 		}
 	}
 	if c.Any() {
-		n.code.Guard.Wake()
 		n.hosts.RefreshNodeReleases()
 		n.hosts.Directory.NodesChanged()
 		n.hosts.GoNames.Refresh()
@@ -125,7 +124,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 
 // processLost is called when the network finds that a node's process is gone.
 func (n *Node) processLost(name peer.NodeID) {
-	n.peerEnded(name)
+	n.warden.Gone(name)
 	n.host.NodeLost(name)
 	if n.relay.Lost(name) {
 		n.rpc.PeerLost(name)

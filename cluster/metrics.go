@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/reprise-run/reprise/cluster/internal/meters"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 )
@@ -51,8 +52,7 @@ func (c collector) Describe(to chan<- *prometheus.Desc) {
 	}
 	meters.DescribeParts(to)
 	meters.Describe(to, nodeMetrics)
-	to <- heldCodeMetric
-	to <- heldActivityMetric
+	suspects.DescribeMetrics(to)
 	meters.Describe(to, budgetMetrics)
 	meters.Describe(to, shareMetrics)
 }
@@ -70,8 +70,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, m := range n.metrics.All() {
 		m.Collect(to)
 	}
-	n.collectHeldCode(to)
-	n.collectHeldActivities(to)
+	n.warden.Collect(to)
 	n.collectMemory(to)
 }
 

@@ -23,7 +23,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/cluster/internal/backups"
 	"github.com/reprise-run/reprise/cluster/internal/control"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
@@ -197,7 +196,6 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 		return fmt.Errorf("%w: bootstrap-expect is %d, but there is no node to join; "+
 			"list the other nodes in --join (Config.Join), such as n2.example.com:4003, or set bootstrap-expect to 1 for a single node", ErrConfig, n.cfg.BootstrapExpect)
 	}
-	n.openGuard()
 	watch.WaitsFor("its addresses")
 	n.skew = &skewGuard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
 	if err := errors.Join(n.openNetwork(n.skew), n.openMembership(n.skew)); err != nil {
@@ -257,7 +255,7 @@ func (n *Node) start(ctx context.Context, runner *manage.JobRunner, checked []st
 	}
 	n.announce() // gossip may have started before the layout was known
 	n.observe()
-	n.startGuard(ctx, record.Layout)
+	n.warden.Introduce(ctx, record.Layout)
 	if record.Cluster != "" {
 		watch.WaitsFor("its replicas")
 		if err := n.replicas.StartAll(); err != nil {
@@ -393,10 +391,10 @@ func (n *Node) connect() {
 		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Led: n.replicas.Led,
 		Changed: &n.changed, Stopped: n.ctx.Done(),
 	})
-	n.hosts = n.newHosts()
-	n.hosts.GoCode.Watch = n.guardedCall
-	n.workerSpans = gateway.NewSpans(n.hosts.Gateway, n.hosts.Directory.Workers)
 	n.warden = n.newWarden()
+	n.code.Warden = n.warden
+	n.hosts = n.newHosts()
+	n.workerSpans = gateway.NewSpans(n.hosts.Gateway, n.hosts.Directory.Workers)
 	n.hosts.Dispatcher, n.hosts.Runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
@@ -419,6 +417,7 @@ func (n *Node) connect() {
 	n.permits = route.NewPermits(n.relay, n.router)
 	n.held = backups.NewHeld()
 	n.rooms = n.newRooms()
+	n.warden.Instances = n.rooms.Runs
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
 		expect: n.cfg.BootstrapExpect, unanswered: n.gossip.Unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.rooms.Admin.Describe,
@@ -438,7 +437,6 @@ func (n *Node) handle() {
 	r.Handle(methodUnopened, n.repair.handleUnopened)
 	n.feed.Serve()
 	r.Handle(admission.Method, n.admission.Handle)
-	r.Handle(crashes.Method, n.code.Guard.Handle)
 	n.replicas.Serve(r)
 	n.control.Serve()
 	n.messages.Serve()

@@ -267,8 +267,8 @@ func (n *Node) shutdown() error {
 	for _, c := range n.closers {
 		errs = append(errs, c.Close())
 	}
-	if n.code.Guard != nil {
-		errs = append(errs, n.code.Guard.Close())
+	if n.warden != nil {
+		errs = append(errs, n.warden.Close())
 	}
 	if n.data != nil {
 		errs = append(errs, n.data.Close())

@@ -13,8 +13,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -29,8 +29,7 @@ type Code struct {
 	entities   *executor.Entities
 	Registry   *reprise.Registry
 	Build      string                            // cluster.Config.Program, or else a hash of the executable
-	Guard      *crashes.Guard                    // nil until the data directory is open
-	Program    string                            // as the guard knows it
+	Warden     *suspects.Warden                  // nil until the node connects its parts
 	EntityCode string                            // see [local.NodeInfo]
 	Shapes     map[string]uint64                 // likewise
 	Inputs     history.Inputs                    // likewise
@@ -105,7 +104,13 @@ func (c *Code) Operations(ctx context.Context, req leader.EntityRequest) (histor
 	if c.withholds("@" + req.Name) {
 		return history.Batch{}, leader.ErrWithheld
 	}
-	return c.guardedOperations(ctx, req)
+	if !c.Warden.Watches() {
+		return c.entities.Operations(ctx, req)
+	}
+	if _, bound := c.Registry.Entity(req.Name); !bound {
+		return history.Batch{}, leader.ErrUnbound
+	}
+	return c.Warden.Operations(ctx, suspects.Host{}, req, c.entities.Operations)
 }
 
 // Close waits until no user code runs any more that cannot be stopped, or ctx is done.
@@ -168,10 +173,24 @@ func (c *Code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.
 	if c.HasYielded(history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name}) {
 		return history.Episode{}, leader.ErrUnbound
 	}
-	if !c.Guard.Watches() { // with the large frame of guardedEpisode, the stack would have to grow
+	if !c.Warden.Watches() { // with the large frame of watchedEpisode, the stack would have to grow
 		return c.Orchestrators.Episode(ctx, req)
 	}
-	return c.guardedEpisode(ctx, req)
+	return c.watchedEpisode(ctx, req)
+}
+
+// watchedEpisode runs an episode, unless that may end the process.
+func (c *Code) watchedEpisode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+	run := func() (history.Episode, error) { return c.Orchestrators.Episode(ctx, req) }
+	if !c.bindsOrchestrator(&req) {
+		return run()
+	}
+	return c.Warden.Episode(ctx, suspects.Host{}, &req, run)
+}
+
+func (c *Code) bindsOrchestrator(req *leader.EpisodeRequest) bool {
+	_, err := c.Registry.OrchestratorOf(req.Name, req.Version)
+	return err == nil
 }
 
 // Query implements [leader.Executor].
@@ -182,5 +201,9 @@ func (c *Code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer,
 	if c.HasYielded(history.Work{Hub: q.Execution.Key.Hub, Kind: history.OrchestratorWork, Name: q.Execution.Name}) {
 		return leader.QueryAnswer{}, leader.ErrUnbound
 	}
-	return c.guardedQuery(ctx, q)
+	run := func() (leader.QueryAnswer, error) { return c.Orchestrators.Query(ctx, q) }
+	if !c.Warden.Watches() || !c.bindsOrchestrator(&q.Execution) {
+		return run()
+	}
+	return c.Warden.Query(ctx, suspects.Host{}, &q, run)
 }

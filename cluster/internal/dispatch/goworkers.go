@@ -44,7 +44,7 @@ func (h *Hosts) newGateway() *gateway.Gateway {
 func (h *Hosts) connectGoCode() {
 	c := &h.GoCode.Cluster
 	c.Workers, c.Drained, c.Recovered, c.KeptBytes = h.Directory.Workers, h.Drains.Has, h.BindingsChanged, h.memory.Executions/4
-	c.Withheld, c.Guard, c.Dev = h.GoIndex.Withheld, h.code.Guard, h.cfg.Dev
+	c.Withheld, c.Warden, c.Dev = h.GoIndex.Withheld, h.code.Warden, h.cfg.Dev
 	c.ReleaseName = h.ReleaseName
 	c.ReleaseOf, c.Older, c.Route = h.releaseID, h.GoIndex.Releases.Older, h.GoIndex.Route
 	c.TookChild, c.Nearness, c.HasSide = h.Calls.CheckChild, h.Nearness, h.Gateway.HasSide

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/private"
@@ -113,13 +113,11 @@ func (p *preflight) checkAll(ctx context.Context) error {
 }
 
 // guardedCheck checks a name, unless that has ended the processes before this one.
-func (p *preflight) guardedCheck(ctx context.Context, source rollout.Source, name string) (replay.Report, error) {
-	ticket, err := p.hosts.code.Guard.Begin(ctx, crashes.Run{Subject: crashes.Subject{Program: p.program, Kind: crashes.Preflight, Name: name}})
-	if err != nil {
-		return replay.Report{}, err
-	}
-	report, err := p.check(ctx, source, name)
-	ticket.End(crashes.OutcomeOf(err))
+func (p *preflight) guardedCheck(ctx context.Context, source rollout.Source, name string) (report replay.Report, err error) {
+	err = p.hosts.code.Warden.Preflight(ctx, suspects.Host{}, "", name, func() (err error) {
+		report, err = p.check(ctx, source, name)
+		return err
+	})
 	return report, err
 }
 

@@ -24,7 +24,7 @@ func (h *Hosts) newRolloutParts() {
 		Binding: h.Calls.Binding, SDKActivities: func() map[history.Work]bool { return h.Directory.SDKActivities() },
 	})
 	h.GoPreflight = rollout.NewPreflight(rollout.PreflightConfig{
-		Index: h.GoIndex, Guard: h.code.Guard, Log: h.log,
+		Index: h.GoIndex, Warden: h.code.Warden, Log: h.log,
 		Source:  h.cfg.Histories,
 		Workers: func() []history.Worker { return h.Gateway.Workers() },
 		Call: func(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error) {

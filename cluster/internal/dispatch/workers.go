@@ -48,7 +48,7 @@ func (h *Hosts) KnownWorkers(hub history.TaskHub) []history.Worker { return h.Di
 func (h *Hosts) newWorkerParts() {
 	h.GoNames = local.NewGoNames(h.log, h.data, h.members, h.layouts, h.BindingsChanged)
 	h.Pool, h.Directory, h.Executor = workers.New(workers.Config{
-		Self: h.self, Dev: h.cfg.Dev, Process: h.process, Guard: h.code.Guard, Memory: h.memory, OperationTimeout: h.cfg.WorkerOperationTimeout,
+		Self: h.self, Dev: h.cfg.Dev, Process: h.process, Warden: h.code.Warden, Memory: h.memory, OperationTimeout: h.cfg.WorkerOperationTimeout,
 		ActivityGrace: h.cfg.WorkerActivityGrace, StepTimeout: h.cfg.WorkerStepTimeout, ActivityTimeout: h.cfg.WorkerActivityTimeout,
 		Processes: h.members.Processes, Gone: h.members.Gone, BoundInGo: h.MayBind, Drained: h.Drains.Has, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Tasks: h.cfg.Tasks,
 		GoWorkers: h.Gateway.Workers, GoSides: h.Gateway.Sides, GoWorkerOf: h.Gateway.WorkerOf, Changed: h.workersChanged, Room: func() { h.Runner.WorkersHaveRoom() },

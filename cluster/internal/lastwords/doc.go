@@ -1,5 +1,4 @@
-// Package lastwords tells a process whether the one before it ended without a stop, and what that one
-// was running.
+// Package lastwords tells a process what the one before it was running when it died.
 //
 // A process keeps a file in its data directory, and removes it when it stops. While it runs, it may
 // write notes there, and [Save] other files. Nothing is synced: all this must survive the end of the

@@ -25,12 +25,6 @@ const (
 // ErrNoRoom says that a note is too large, or that there are too many.
 var ErrNoRoom = errors.New("no room for the note")
 
-// Previous is what the previous process has left.
-type Previous struct {
-	Died  bool     // it did not call [File.Close]
-	Notes [][]byte // that it had not erased
-}
-
 // File holds the notes of this process. It costs nothing while nobody writes any. It is safe for
 // concurrent use.
 type File struct {
@@ -46,9 +40,9 @@ type File struct {
 // Note is a note in the file.
 type Note struct{ slot, bytes int }
 
-// Open reads what the previous process has left at path, and begins an empty file there. The caller
+// Open returns the notes that the previous process has left at path, and begins an empty file there. The caller
 // must have locked the directory.
-func Open(fsys vfs.FS, path string) (*File, Previous, error) {
+func Open(fsys vfs.FS, path string) (*File, [][]byte, error) {
 	previous, err := read(fsys, path)
 	if err != nil {
 		return nil, previous, fmt.Errorf("read %s: %w", path, err)
@@ -60,26 +54,25 @@ func Open(fsys vfs.FS, path string) (*File, Previous, error) {
 	return &File{fs: fsys, path: path, file: file}, previous, nil
 }
 
-func read(fsys vfs.FS, path string) (Previous, error) {
+func read(fsys vfs.FS, path string) (notes [][]byte, err error) {
 	f, err := fsys.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Previous{}, nil
+		return nil, nil
 	}
 	if err != nil {
-		return Previous{}, err
+		return nil, err
 	}
 	b, err := io.ReadAll(io.LimitReader(f, maxSlots*slotBytes))
-	p := Previous{Died: true}
 	for ; len(b) > headerBytes; b = b[min(slotBytes, len(b)):] {
 		size, rest := binary.BigEndian.Uint32(b), b[headerBytes:]
 		if size == 0 || size > uint32(min(MaxNoteBytes, len(rest))) {
 			continue
 		}
 		if note := rest[:size:size]; crc32.ChecksumIEEE(note) == binary.BigEndian.Uint32(b[4:]) { // a power cut may tear it
-			p.Notes = append(p.Notes, note)
+			notes = append(notes, note)
 		}
 	}
-	return p, errors.Join(err, f.Close())
+	return notes, errors.Join(err, f.Close())
 }
 
 // Write adds a note. It costs one system call. Errors: [ErrNoRoom], [fs.ErrClosed], those of the disk.
@@ -124,7 +117,7 @@ func (f *File) Erase(n Note) error {
 	return err
 }
 
-// Close removes the file, so that the next process knows that this one has stopped.
+// Close removes the file, because no note has ended this process.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

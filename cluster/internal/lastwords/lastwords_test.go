@@ -14,7 +14,7 @@ func TestNextProcessReadsTheNotes(t *testing.T) {
 		open := func(want string) *File {
 			t.Helper()
 			f, previous, err := Open(fsys, path)
-			if got := fmt.Sprintf("%v %s", previous.Died, previous.Notes); err != nil || got != want {
+			if got := fmt.Sprintf("%s", previous); err != nil || got != want {
 				t.Fatalf("Open: %s, %v; want %s", got, err, want)
 			}
 			return f
@@ -27,7 +27,7 @@ func TestNextProcessReadsTheNotes(t *testing.T) {
 			}
 			return n
 		}
-		f := open("false []")
+		f := open("[]")
 		first, _, torn := write(f, "the first one"), write(f, "b"), write(f, "torn")
 		if _, err := f.Write(make([]byte, MaxNoteBytes+1)); !errors.Is(err, ErrNoRoom) {
 			t.Errorf("a large note: %v", err)
@@ -40,9 +40,9 @@ func TestNextProcessReadsTheNotes(t *testing.T) {
 		if err := f.file.Close(); err != nil { // as the end of the process does
 			t.Fatal(err)
 		}
-		f = open("true [c b]")
+		f = open("[c b]")
 		write(f, "d")
-		if err := errors.Join(f.Close(), open("false []").Close()); err != nil {
+		if err := errors.Join(f.Close(), open("[]").Close()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -32,7 +32,7 @@ func (rp *Repairs) Preview(ctx context.Context, ref leader.InstanceRef, c histor
 // PreviewRetry says what [Repairs.RetryNow] would do. Error: [leader.ErrNotFound].
 func (rp *Repairs) PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error) {
 	if task == history.NoID {
-		return rp.previewRetryHeld(ctx, ref)
+		return rp.code.Warden.PreviewRetry(ctx, ref)
 	}
 	return rp.preview(ctx, history.Change{Action: history.RetryNow}, leader.ForecastRequest{Instance: ref, Action: history.RetryNow, Task: task})
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/admission"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -134,7 +133,7 @@ func (rp *Repairs) Restart(ctx context.Context, req RestartRequest) (leader.Star
 // Errors: those of [leader.Leader.RetryNow].
 func (rp *Repairs) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {
 	if req.Activity.TaskID == history.NoID {
-		return rp.retryHeld(ctx, req.Activity)
+		return rp.code.Warden.Retry(ctx, req.Activity.Instance, req.Activity.Run)
 	}
 	_, err := route.RetryNow.Invoke(ctx, rp.router, req)
 	return err
@@ -144,9 +143,8 @@ func (rp *Repairs) RetryNow(ctx context.Context, req leader.RetryNowRequest) err
 // those of [leader.Leader.Resolve].
 func (rp *Repairs) Resolve(ctx context.Context, req leader.ResolveRequest) error {
 	_, err := route.Resolve.Invoke(ctx, rp.router, req)
-	if ref := req.Activity.Instance; err == nil && ref.ID.IsEntity() { // the operations behind it get a try
-		entity, _ := ref.ID.Entity()
-		rp.code.Guard.Retry(crashes.Subject{Name: "@" + entity, Hub: ref.Hub, Instance: ref.ID})
+	if ref := req.Activity.Instance; err == nil && ref.ID.IsEntity() {
+		rp.code.Warden.Resolved(ref)
 	}
 	return err
 }

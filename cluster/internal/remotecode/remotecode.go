@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -40,7 +40,8 @@ type cluster struct {
 	HasSide func(*history.Worker) bool
 	// Withheld reports whether a worker binds a name that has not passed preflight there.
 	Withheld func(history.Work) bool
-	Guard    *crashes.Guard
+	// Warden holds code that ends its host. It may be nil.
+	Warden *suspects.Warden
 	// Recovered is called when a worker answers again that was silent.
 	Recovered func()
 	// ReleaseOf identifies the release of the code on a Go worker, or else on a node.
@@ -68,8 +69,6 @@ type Executor struct {
 	Replays *memory.Pool
 	// Stalls says when the node has just woken up, and must begin no turn. It may be nil. Set it before the first call.
 	Stalls *stall.Watch
-	// Watch is set by the node before the first call. It may be nil.
-	Watch watcher
 	// Cluster is set by the node before the first call. The node then also calls [Executor.Run].
 	Cluster cluster
 

@@ -2,57 +2,73 @@ package remotecode
 
 import (
 	"context"
+	"errors"
 
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/gateway"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// watcher makes a call that runs code on another node, unless that code may end the node's process.
-type watcher func(ctx context.Context, to peer.NodeID, run crashes.Run, call func() crashes.Result) error
+// Each step on another host goes through the warden, which sees whether code ends that host. A Go worker is less
+// trusted than a node, so its answers are checked, too.
 
-// watched makes the call of a visit to a node.
-func (e *Executor) watched(v *visit, run crashes.Run, call func() crashes.Result) error {
-	if e.Watch == nil {
-		return call().Err
+func hostOf(v *visit) suspects.Host {
+	if v.worker != nil {
+		return suspects.Host{GoWorker: v.worker}
 	}
-	return e.Watch(v.ctx, v.node, run, call)
+	return suspects.Host{Node: v.node}
 }
 
-func (e *Executor) watchedEpisode(v *visit, req *leader.EpisodeRequest) (episode history.Episode, err error) {
+func (e *Executor) watchedEpisode(v *visit, req *leader.EpisodeRequest) (history.Episode, error) {
+	sent := req
 	if v.worker != nil {
-		return e.episodeOnWorker(v, req)
+		if cannotRead(v.worker, req.Arrived) {
+			return history.Episode{}, errOldWorker
+		}
+		sent = readableBy(v.worker, req)
 	}
-	err = e.watched(v, crashes.OfEpisode("", req), func() (r crashes.Result) {
-		episode, r.Err = e.episodeOn(v, req)
-		r.Outcome = crashes.OutcomeOfEpisode(episode, r.Err)
-		return r
-	})
+	episode, err := e.Cluster.Warden.Episode(v.ctx, hostOf(v), req, func() (history.Episode, error) { return e.episodeOn(v, sent) })
+	switch {
+	case v.worker == nil:
+	case err != nil:
+		err = asksNewer(err)
+	default:
+		err = gateway.CheckEpisode(&episode, req.Arrived[0].Time)
+	}
 	return episode, err
 }
 
-func (e *Executor) watchedQuery(v *visit, q *leader.Inquiry) (answer leader.QueryAnswer, err error) {
+func (e *Executor) watchedQuery(v *visit, q *leader.Inquiry) (leader.QueryAnswer, error) {
+	sent := *q
 	if v.worker != nil {
-		return e.queryOnWorker(v, q)
+		sent.Execution = *readableBy(v.worker, &q.Execution)
 	}
-	err = e.watched(v, crashes.OfQuery("", q), func() (r crashes.Result) {
-		answer, r.Err = e.queryOn(v, q)
-		r.Outcome = crashes.OutcomeOf(r.Err)
-		return r
-	})
+	answer, err := e.Cluster.Warden.Query(v.ctx, hostOf(v), q, func() (leader.QueryAnswer, error) { return e.queryOn(v, &sent) })
+	switch {
+	case v.worker == nil:
+	case err != nil:
+		err = asksNewer(err)
+	default:
+		err = gateway.CheckQuery(&answer)
+	}
 	return answer, err
 }
 
-func (e *Executor) watchedOperations(v *visit, req leader.EntityRequest) (batch history.Batch, err error) {
-	if v.worker != nil {
-		return e.operationsOnWorker(v, req)
-	}
-	err = e.watched(v, crashes.OfOperations("", &req), func() (r crashes.Result) {
-		batch, r.Err = steps.Operations(v.ctx, e.callOf(v.route), &req)
-		r.Outcome = crashes.OutcomeOfBatch(len(req.Operations), batch, r.Err)
-		return r
+func (e *Executor) watchedOperations(v *visit, req leader.EntityRequest) (history.Batch, error) {
+	batch, err := e.Cluster.Warden.Operations(v.ctx, hostOf(v), req, func(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+		return steps.Operations(ctx, e.callOf(v.route), &req)
 	})
+	switch unfit, isUnfit := errors.AsType[*history.UnfitError](err); {
+	case v.worker == nil:
+	case err == nil:
+		err = gateway.CheckBatch(&batch, req.Now)
+	case isUnfit:
+		if err := gateway.CheckFailure(unfit.Failure); err != nil {
+			return batch, err
+		}
+		unfit.Failure = unfit.Failure.Bounded()
+	}
 	return batch, err
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/replay"
@@ -49,7 +49,7 @@ type PreflightConfig struct {
 	Call    func(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error)
 	Source  func(history.TaskHub) Source
 	Index   *Index
-	Guard   *crashes.Guard
+	Warden  *suspects.Warden
 	Log     *slog.Logger
 }
 
@@ -218,10 +218,8 @@ func (c *releaseCheck) checkAll(ctx context.Context) error {
 // guardedCheck checks a name, unless that has ended the processes of other copies.
 func (c *releaseCheck) guardedCheck(ctx context.Context, source Source, w *history.Worker, name string) (*findings, error) {
 	check := &nameCheck{cfg: c.cfg, worker: w, source: source}
-	run := crashes.Run{Subject: crashes.Subject{Kind: crashes.Preflight, Name: name, Hub: c.hub}}
-	return &check.found, c.cfg.Guard.OnGoWorker(ctx, w, run, func(bool) crashes.Result {
-		err := check.run(ctx, history.WorkOf(c.hub, name, ""))
-		return crashes.Result{Outcome: crashes.OutcomeOf(err), Err: err}
+	return &check.found, c.cfg.Warden.Preflight(ctx, suspects.Host{GoWorker: w}, c.hub, name, func() error {
+		return check.run(ctx, history.WorkOf(c.hub, name, ""))
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -110,7 +109,7 @@ func (w *Warden) mustPause(a suspicion.Attempt, program string) bool {
 	if a.Own >= suspicion.Held {
 		now = now.Add(-headStart)
 	}
-	return w.names.get(w.nameOf(a.Work)).pauses(program, now)
+	return w.table.get(w.nameOf(a.Work).subject()).pauses(program, now)
 }
 
 func (w *Warden) askForPlace(key askKey, req placeRequest) {
@@ -118,7 +117,7 @@ func (w *Warden) askForPlace(key askKey, req placeRequest) {
 	defer cancel()
 	granted, began := false, time.Now()
 	if key.node == w.cfg.Self {
-		granted = w.awaitPlace(ctx, &req)
+		granted = w.awaitPlace(ctx, &req, askTimeout) != nil
 	} else if err := w.call(ctx, key.node, methodPlace, req, &granted); err != nil {
 		w.cfg.Log.Debug("could not ask for the trial of a suspect", "peer", key.node, "error", err)
 	}
@@ -176,7 +175,7 @@ func (w *Warden) trialNode(a suspicion.Attempt) (_ peer.NodeID, _ node, found bo
 		return cmp.Or(a.rank-b.rank, a.started.Compare(b.started), cmp.Compare(a.id, b.id))
 	})
 	if s != "" {
-		best.program = w.workerProgram(name{s, a.Work.Name})
+		best.program = w.workerProgram(activityName{s, a.Work.Name})
 	}
 	return best.id, best.node, true
 }
@@ -260,7 +259,7 @@ func (w *Warden) openNodes(work history.Work) (open []peer.NodeID, anyClosed boo
 
 // Explain implements [suspicion.Warden].
 func (w *Warden) Explain(a suspicion.Attempt) suspicion.Wait {
-	r := w.names.get(w.nameOf(a.Work))
+	r := w.table.get(w.nameOf(a.Work).subject())
 	switch {
 	case r.isHeld():
 		return suspicion.Wait{HeldUntil: r.Until, Reason: "all attempts of this activity are quarantined: it has ended processes in " + r.describeCulprits(a.Hub)}
@@ -277,13 +276,4 @@ func (w *Warden) Explain(a suspicion.Attempt) suspicion.Wait {
 		return suspicion.Wait{Reason: "it runs at most once, and the nodes with room are trying activities that may end the process"}
 	}
 	return suspicion.Wait{}
-}
-
-// describeCulprits names the held instances of a task hub. Its users must not see those of others.
-func (r record) describeCulprits(hub history.TaskHub) string {
-	r.Held = slices.DeleteFunc(slices.Clone(r.Held), func(t suspicion.Task) bool { return t.Hub != hub })
-	if len(r.Held) == 0 {
-		return "instances of other task hubs"
-	}
-	return fmt.Sprintf("instances such as %q", slices.Compact(r.instances()))
 }

@@ -1,12 +1,18 @@
-// Package suspects keeps activities that may end their process away from other work. Each node has a [Warden],
-// which stands between its leaders and its dispatcher, and between its runner and the code.
+// Package suspects finds code that ends its process, and quarantines it. Each node has a [Warden]. All code goes the
+// same way, whether it is an activity, an orchestrator, an entity operation, a query or a preflight:
 //
-//   - The leaders ask it for the trial of a suspect. It asks the youngest node for a place (admit.go), and
-//     claims room there (claims.go).
-//   - That node gives out places so that a death tells as much as possible (trials.go).
-//   - Suspected orchestrators and entities reserve their node with it, too (episodes.go).
-//   - It knows which names are suspected or held (names.go), and which processes have died (nodes.go).
+//  1. A process dies (nodes.go). That raises the level of all work that it was running, and of that work's name.
+//  2. From some level on, work is a suspect. It runs only in a trial, apart from other suspects (trials.go).
+//  3. Work that passes its trial is cleared. Work that was alone in its trial at a death is held, for a pause that grows.
+//  4. Three held instances hold their name (names.go). A new program, a retry or a passed trial ends a hold (held.go).
 //
-// Wardens tell each other all that they know, and keep the names in a file. None of it is replicated state: if it is
-// lost, a few more processes die. The levels of single attempts are in their rows.
+// The wardens keep one table of records (records.go). They tell each other its changes, and save it in files
+// (files.go). It is not replicated state: if it is lost, a few more processes die.
+//
+// Activities and the other code, here called turns, differ in how they get to a trial. An attempt has a row, in which
+// its leader counts its level. The leader asks the warden for a place on the youngest node (admit.go, claims.go). A
+// turn has no row, and its instance may not be stored yet. So the warden wraps its run (runs.go), notes it in a file
+// (notes.go), and keeps its level in the table (turns.go).
+//
+// docs/internals/decisions/0046-suspects-in-shrinking-groups.md has the reasons.
 package suspects

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// methodNews exchanges all that two wardens know.
+// methodNews exchanges what two wardens know.
 const methodNews = peer.Method("suspects/news")
 
 const (
@@ -33,6 +33,8 @@ type node struct {
 	// met is set if a process of it has answered, stopping if that ends on purpose, and gone if it has ended.
 	met, stopping, gone bool
 	crashed             time.Time // when this node noticed that a process of it had died
+	// has is the version of this node's table that its process has got.
+	has uint64
 	// closed says until when it is kept for the trials of a scope.
 	closed map[scope]time.Time
 	// claims are those that it has made, with their ends.
@@ -41,16 +43,16 @@ type node struct {
 
 // news is what a warden tells the others.
 type news struct {
-	Process  uint64
-	Program  string
-	Started  time.Time
-	Uptime   time.Duration
-	Died     bool // as in [Warden]
-	Stopping bool
-	Closed   []closure
-	Names    []record
-	Passed   []leader.AttemptID
-	Claims   []toldClaim
+	Process    uint64
+	Program    string
+	Started    time.Time
+	Uptime     time.Duration
+	Died       bool // as in [Warden]
+	Stopping   bool
+	Closed     []closure
+	recordList // those that the receiver may lack
+	Passed     []leader.AttemptID
+	Claims     []toldClaim
 }
 
 // closure says for how much longer a node is kept for the trials of a scope.
@@ -113,21 +115,39 @@ func (w *Warden) Leaving(id peer.NodeID) {
 }
 
 // Gone notes that the process of a node has ended. Call it before the leaders hear that attempts are lost. Each
-// refused connection says it again, also of a node that has stopped before this process began. Gone reports whether
-// it is the first news of a death.
-func (w *Warden) Gone(id peer.NodeID) (died bool) {
+// refused connection says it again, also of a node that has stopped before this process began.
+func (w *Warden) Gone(id peer.NodeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.node(id)
 	if id == w.cfg.Self || w.stopping || n.gone {
-		return false
+		return
 	}
 	n.gone, n.closed = true, nil
-	if died = n.met && !n.stopping; died {
+	if n.met && !n.stopping {
 		n.crashed = time.Now()
+		w.notes.want() // its work may come here next
 	}
 	w.tellNews() // if only the connection was lost, its answer says so
-	return died
+}
+
+// liveProcess returns the process of another node; 0 if that is gone or has sent no news, or if id is empty.
+func (w *Warden) liveProcess(id peer.NodeID) uint64 {
+	if id == "" {
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := w.node(id); !n.gone {
+		return n.process
+	}
+	return 0
+}
+
+func (w *Warden) stopsOnPurpose(id peer.NodeID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.node(id).stopping
 }
 
 // Crash implements [suspicion.Warden].
@@ -152,22 +172,23 @@ func (w *Warden) Survey(ctx context.Context, partition uint32, epoch uint64) []l
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, id := range w.cfg.Nodes() {
-		if !w.knows(id) {
+		if w.liveProcess(id) == 0 {
 			wg.Go(func() { w.Greet(ctx, id) })
 		}
 	}
 	return w.Dispatcher.Survey(ctx, partition, epoch)
 }
 
-// knows reports whether the present process of a node has sent news.
-func (w *Warden) knows(id peer.NodeID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.node(id).process != 0 && !w.node(id).gone
-}
-
 // Greet exchanges news with a node. Call it for each new process, before that gets attempts.
-func (w *Warden) Greet(ctx context.Context, id peer.NodeID) { w.exchange(ctx, id, w.ownNews(nil)) }
+func (w *Warden) Greet(ctx context.Context, id peer.NodeID) { w.exchange(ctx, id, nil) }
+
+func (w *Warden) greetAll(ctx context.Context, nodes []peer.NodeID) {
+	var wg sync.WaitGroup
+	for _, id := range nodes {
+		wg.Go(func() { w.Greet(ctx, id) })
+	}
+	wg.Wait()
+}
 
 func (w *Warden) tellNews() {
 	chans.Signal(w.news)
@@ -178,7 +199,7 @@ func (w *Warden) spreadNews() {
 	prune := idle.Of(w.cfg.Ctx).After(prunePause)
 	for {
 		var again <-chan time.Time
-		if slices.ContainsFunc(w.cfg.Nodes(), w.isGone) { // the membership says that it is alive
+		if slices.ContainsFunc(w.cfg.Nodes(), w.lacksNews) {
 			again = time.After(newsTimeout)
 		}
 		select {
@@ -188,7 +209,10 @@ func (w *Warden) spreadNews() {
 		case <-again:
 		case <-prune:
 			prune = idle.Of(w.cfg.Ctx).After(prunePause)
-			w.names.prune()
+			if w.table.prune() {
+				w.saveActivities()
+				w.reviewTurns()
+			}
 			continue
 		}
 		w.mu.Lock()
@@ -196,27 +220,29 @@ func (w *Warden) spreadNews() {
 		w.passed = nil
 		w.mu.Unlock()
 		w.clearAttempts(passed)
-		told := w.ownNews(passed)
 		for _, id := range w.cfg.Nodes() {
-			w.cfg.Tasks.Go(func() { w.exchange(w.cfg.Ctx, id, told) })
+			w.cfg.Tasks.Go(func() { w.exchange(w.cfg.Ctx, id, passed) })
 		}
 		chans.Sleep(w.cfg.Ctx, newsPause)
 	}
 }
 
-func (w *Warden) isGone(id peer.NodeID) bool {
+// lacksNews reports whether a node that the membership takes for alive is gone, or lacks records.
+func (w *Warden) lacksNews(id peer.NodeID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.node(id).gone
+	return id != w.cfg.Self && (w.node(id).gone || w.node(id).has < w.table.presentVersion())
 }
 
-func (w *Warden) ownNews(passed []leader.AttemptID) news {
+// newsFor returns the news for a node. Its records are the changes of the table from one version to another.
+func (w *Warden) newsFor(id peer.NodeID, passed []leader.AttemptID) (n news, from, to uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	self := w.nodes[w.cfg.Self]
-	n := news{
+	self, from := w.nodes[w.cfg.Self], w.node(id).has
+	changed, to := w.table.since(from)
+	n = news{
 		Process: self.process, Program: self.program, Started: self.started, Uptime: time.Since(self.started),
-		Died: w.died, Stopping: w.stopping, Names: w.names.list(), Passed: passed,
+		Died: w.died, Stopping: w.stopping, recordList: listOf(changed), Passed: passed,
 	}
 	for s, until := range self.closed {
 		if left := time.Until(until); left > 0 {
@@ -227,16 +253,17 @@ func (w *Warden) ownNews(passed []leader.AttemptID) news {
 	for c, until := range self.claims {
 		n.Claims = append(n.Claims, toldClaim{c, time.Until(until)})
 	}
-	return n
+	return n, from, to
 }
 
-// exchange sends news to a node, and takes its news. Each message has all but Passed, so the next one makes up
-// for one that is lost. An attempt whose pass is lost only keeps its level.
-func (w *Warden) exchange(ctx context.Context, id peer.NodeID, told news) {
+// exchange sends news to a node, and takes its news. The next message makes up for one that is lost,
+// except for Passed. An attempt whose pass is lost only keeps its level.
+func (w *Warden) exchange(ctx context.Context, id peer.NodeID, passed []leader.AttemptID) {
 	if id == w.cfg.Self {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
+	told, from, to := w.newsFor(id, passed)
+	ctx, cancel := context.WithTimeout(ctx, newsTimeout+time.Duration(len(told.Turns))*time.Millisecond)
 	defer cancel()
 	var theirs news
 	if err := w.call(ctx, id, methodNews, told, &theirs); err != nil {
@@ -244,6 +271,13 @@ func (w *Warden) exchange(ctx context.Context, id peer.NodeID, told news) {
 		return
 	}
 	w.hear(id, theirs)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := w.node(id); n.has >= from { // otherwise a new process has answered, which lacks the older records
+		n.has = max(n.has, to)
+	} else {
+		w.tellNews()
+	}
 }
 
 func (w *Warden) call(ctx context.Context, to peer.NodeID, method peer.Method, request, answer any) error {
@@ -266,7 +300,8 @@ func (w *Warden) handleNews(_ context.Context, from peer.NodeID, body []byte) ([
 		return nil, fmt.Errorf("decode news about suspects: %w", err)
 	}
 	w.hear(from, theirs)
-	return msgpack.Marshal(w.ownNews(nil))
+	answer, _, _ := w.newsFor(from, nil)
+	return msgpack.Marshal(answer)
 }
 
 // hear takes the news of another node.
@@ -290,8 +325,13 @@ func (w *Warden) hear(from peer.NodeID, theirs news) {
 		w.addClaim(n, c.Claim, now.Add(c.For))
 	}
 	w.mu.Unlock()
-	if w.names.merge(theirs.Names) {
+	activities, turns := theirs.mergeInto(&w.table)
+	if activities {
+		w.saveActivities()
 		w.wakeLeaders()
+	}
+	if turns {
+		w.reviewTurns()
 	}
 	w.clearAttempts(theirs.Passed)
 }

@@ -3,6 +3,7 @@ package suspects
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -57,19 +58,29 @@ const (
 	placeTimeout = 3 * time.Second
 )
 
-// placeRequest has the fields of a [suspicion.Attempt].
+// placeRequest asks for a place. For an attempt it has the fields of a [suspicion.Attempt].
 type placeRequest struct {
-	Name       name
+	Name       activityName
 	Partition  uint32
 	Level, Own int
 	Ran        time.Duration
 	AtMostOnce bool
+
+	// A turn has only a scope in Name, and asks only its own node. drain is how long it waits for attempts.
+	turn  subject
+	drain time.Duration
 }
 
-// rank orders the requests that wait: the highest level first, but attempts that run at most once last. Such an
-// attempt runs on after its trial, and all other suspects would wait for it, for up to longestDrain.
+func (r *placeRequest) isTurn() bool { return r.turn.Kind != activityKind }
+
+// rank orders the requests that wait: turns first, because they are short, and then the highest level. Attempts that
+// run at most once go last. Such an attempt runs on after its trial, and all other suspects would wait for it, for up
+// to longestDrain.
 func (r *placeRequest) rank() int {
-	if r.AtMostOnce {
+	switch {
+	case r.isTurn():
+		return math.MaxInt
+	case r.AtMostOnce:
 		return 0
 	}
 	return r.Level
@@ -80,8 +91,7 @@ type ground struct {
 	places  []*place
 	waiting []*placeRequest // the highest rank first, and then the oldest
 	fragile int             // running attempts that run at most once, and are not on trial
-	// tries counts the running tries, and episodes the runs of [Warden.Reserve].
-	tries, episodes int
+	tries   int             // running tries of attempts
 
 	settled     time.Time // no trial begins before
 	closedSince time.Time
@@ -92,9 +102,10 @@ type ground struct {
 // place is room for one trial.
 type place struct {
 	placeRequest
-	try     bool      // see longestTry
-	used    bool      // its attempt has begun
-	expires time.Time // zero while the trial runs
+	try     bool // see longestTry
+	used    bool // its work has begun
+	granted time.Time
+	expires time.Time // zero while the trial of an attempt runs
 }
 
 // weight returns how much of a ground a trial of some level takes.
@@ -116,6 +127,9 @@ func (w *Warden) ground(s scope) *ground {
 
 // close keeps this node for the trials of a scope until closedFor after a time. Call with mu held.
 func (w *Warden) close(s scope, busyUntil time.Time) {
+	if s == otherHosts {
+		return
+	}
 	g, closed, now := w.ground(s), w.nodes[w.cfg.Self].closed, time.Now()
 	if !now.Before(closed[s]) {
 		g.closedSince, g.tryingSince = now, time.Time{}
@@ -135,54 +149,56 @@ func (w *Warden) handlePlace(ctx context.Context, _ peer.NodeID, body []byte) ([
 	if err := msgpack.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request for a trial: %w", err)
 	}
-	return msgpack.Marshal(w.awaitPlace(ctx, &req))
+	return msgpack.Marshal(w.awaitPlace(ctx, &req, askTimeout) != nil)
 }
 
-// awaitPlace waits for some time until it can keep a place for a trial. It reports whether it has.
-func (w *Warden) awaitPlace(ctx context.Context, req *placeRequest) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// awaitPlace waits for some time until it can keep a place for a trial. It returns nil if it cannot.
+func (w *Warden) awaitPlace(ctx context.Context, req *placeRequest, timeout time.Duration) *place {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	g := w.ground(req.Name.Scope)
 	i := 0
 	for i < len(g.waiting) && g.waiting[i].rank() >= req.rank() {
 		i++
 	}
+	if req.turn.Kind == turnKind && i >= maxWaitingTurns {
+		return nil
+	}
 	g.waiting = slices.Insert(g.waiting, i, req)
-	defer func() {
-		g.waiting = slices.DeleteFunc(g.waiting, func(r *placeRequest) bool { return r == req })
-		w.mu.Unlock()
-	}()
-	for ctx.Err() == nil && !w.stopping && w.stillWanted(req) {
-		now, try := time.Now(), w.isTry(req.Name, req.Level)
+	defer func() { g.waiting = slices.DeleteFunc(g.waiting, func(r *placeRequest) bool { return r == req }) }()
+	for ctx.Err() == nil && (req.isTurn() || !w.stopping && w.stillWanted(req)) {
+		now, try := time.Now(), !req.isTurn() && w.isTry(req.Name, req.Level)
 		if g.dropExpired(now); try && g.hasTry() {
 			break // that may take long, so it must not keep the node closed, or others behind it
 		}
-		if w.close(req.Name.Scope, now); g.waiting[0] == req && g.hasRoom(req.Level, now) {
-			if g.tryingSince.IsZero() {
+		if w.close(req.Name.Scope, now); g.waiting[0] == req && g.hasRoom(req, now) {
+			if g.tryingSince.IsZero() && !req.isTurn() {
 				g.tryingSince = now
 			}
-			g.places = append(g.places, &place{placeRequest: *req, try: try, expires: now.Add(placeTimeout)})
-			return true
+			p := &place{placeRequest: *req, try: try, granted: now, expires: now.Add(placeTimeout)}
+			g.places = append(g.places, p)
+			return p
 		}
 		w.mu.Unlock()
 		chans.Sleep(ctx, askPause)
 		w.mu.Lock()
 	}
-	return false
+	return nil
 }
 
 // stillWanted reports whether nothing has happened to the name since a request was made.
 func (w *Warden) stillWanted(req *placeRequest) bool {
-	r, program := w.names.get(req.Name), w.cfg.Program
+	r, program := w.table.get(req.Name.subject()), w.cfg.Program
 	if req.Name.Scope != "" {
 		program = w.workerProgram(req.Name)
 	}
 	return !r.pauses(program, time.Now()) && max(req.Own, r.Level) >= suspicion.Suspect && r.Level <= req.Level
 }
 
-func (w *Warden) isTry(n name, level int) bool {
-	return level >= suspicion.Held || w.names.get(n).isHeld()
+func (w *Warden) isTry(n activityName, level int) bool {
+	return level >= suspicion.Held || w.table.get(n.subject()).isHeld()
 }
 
 func (g *ground) hasTry() bool {
@@ -194,9 +210,13 @@ func (g *ground) dropExpired(now time.Time) {
 }
 
 // hasRoom reports whether a trial may begin.
-func (g *ground) hasRoom(level int, now time.Time) bool {
-	closed := now.Sub(g.closedSince)
-	if now.Before(g.settled) || closed < closeTime || g.episodes > 0 || g.fragile > 0 && closed < longestDrain {
+func (g *ground) hasRoom(req *placeRequest, now time.Time) bool {
+	switch closed := now.Sub(g.closedSince); {
+	case closed < closeTime:
+		return false
+	case req.isTurn():
+		return g.hasRoomForTurn(req, now)
+	case now.Before(g.settled), g.fragile > 0 && closed < longestDrain, slices.ContainsFunc(g.places, (*place).isTurn):
 		return false
 	}
 	room := weight(suspicion.Alone)
@@ -206,7 +226,7 @@ func (g *ground) hasRoom(level int, now time.Time) bool {
 	for _, p := range g.places {
 		room -= weight(p.Level)
 	}
-	return room >= weight(level)
+	return room >= weight(req.Level)
 }
 
 // watched is an attempt on this node that is on trial, or runs at most once. The warden's mu guards it.
@@ -223,7 +243,7 @@ func (w *Warden) begin(task *leader.ActivityTask) func(_ leader.ActivityResult, 
 	if task.Suspicion == 0 && !atMostOnce(task.Options) {
 		return nil
 	}
-	n := name{Activity: task.Name}
+	n := activityName{Activity: task.Name}
 	if task.ForWorker {
 		n.Scope = task.Attempt.Hub
 	}
@@ -292,7 +312,7 @@ func (a *watched) setFragile(fragile bool) {
 
 // beginTrial gives an attempt its place. If that has expired, it gets a new one: it is recorded as running. Call with
 // mu held.
-func (w *Warden) beginTrial(a *watched, n name, task *leader.ActivityTask) {
+func (w *Warden) beginTrial(a *watched, n activityName, task *leader.ActivityTask) {
 	g := a.ground
 	i := slices.IndexFunc(g.places, func(p *place) bool {
 		return !p.used && p.Name == n && p.Partition == task.Attempt.Partition && p.Level == task.Suspicion
@@ -307,7 +327,7 @@ func (w *Warden) beginTrial(a *watched, n name, task *leader.ActivityTask) {
 		w.cfg.Log.Warn("began the trial of an activity that may end the process", "activity", task.Name,
 			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID)
 	}
-	t := trial{a, task.Attempt, n, task.Suspicion, atMostOnce(task.Options), max(a.place.Ran, w.names.get(n).Ran)*3/2 + trialMargin, longestTrial}
+	t := trial{a, task.Attempt, n, task.Suspicion, atMostOnce(task.Options), max(a.place.Ran, w.table.get(n.subject()).Ran)*3/2 + trialMargin, longestTrial}
 	if a.try = w.isTry(n, task.Suspicion); a.try {
 		g.tries++
 		t.longest = longestTry
@@ -319,7 +339,7 @@ func (w *Warden) beginTrial(a *watched, n name, task *leader.ActivityTask) {
 type trial struct {
 	*watched
 	id         leader.AttemptID
-	name       name
+	name       activityName
 	level      int
 	atMostOnce bool
 	// It passes after lasts. Others of its name wait for that, but only for longest.
@@ -360,7 +380,7 @@ func (w *Warden) runTrial(t trial) {
 		w.mu.Unlock()
 		if over {
 			awaited = false
-			w.clear(t.name, t.level)
+			w.clearName(t.name.subject(), t.level >= suspicion.Alone)
 		}
 		if passed {
 			w.tellNews()

@@ -12,24 +12,36 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Leader is the part of a [leader.Leader] that a warden tells what has changed.
+// Leader is the part of a [leader.Leader] that a warden needs.
 type Leader interface {
 	CapacityFreed()
 	AttemptsCleared([]leader.AttemptID)
+	HeldActivities() []leader.HeldActivity
+}
+
+// Instances reads instances on any node.
+type Instances interface {
+	Status(context.Context, leader.StatusRequest) (leader.Instance, error)
+	Entity(context.Context, leader.EntityStatusRequest) (leader.Entity, error)
 }
 
 // Config is what a warden needs of its node.
 type Config struct {
 	Self    peer.NodeID
 	Process uint64
-	Program string
-	FS      vfs.FS
-	Dir     string // the locked data directory
+	// Program identifies the build, and Code also the functions that it binds. CodeOf returns that of another node.
+	Program, Code string
+	CodeOf        func(peer.NodeID) string
+	FS            vfs.FS
+	Dir           string // the locked data directory
+	// Dev makes the warden suspect no turn, because debuggers and hot reloaders kill processes all the time.
+	Dev bool
 
 	// InGo reports whether nodes run an activity, and not workers. Own are those of the cluster itself.
 	InGo func(history.Work) bool
@@ -38,9 +50,13 @@ type Config struct {
 	OnWorker func(leader.AttemptID) bool
 	// WorkerProgram stands for the releases of the Go workers that run an activity; it is empty without such workers.
 	WorkerProgram func(history.Work) string
+	// Connected reports whether a Go worker of a release is connected that runs some work.
+	Connected func(_ history.Work, code string) bool
 	// Nodes returns the nodes that are alive. Leaders yields the leaders on this node.
 	Nodes   func() []peer.NodeID
 	Leaders iter.Seq[Leader]
+	// Released has these leaders try their parked instances again.
+	Released func()
 
 	RPC *rpc.Endpoint
 	Log *slog.Logger
@@ -49,16 +65,23 @@ type Config struct {
 	Tasks *sync.WaitGroup
 }
 
-// Warden implements [suspicion.Warden]. It is also the [leader.Dispatcher] of its node's leaders, and passes
-// their calls on. It is safe for concurrent use.
+// Warden decides where and when the suspects of a node run. For attempts it implements [suspicion.Warden], and is the
+// [leader.Dispatcher] of its node's leaders, whose calls it passes on. It is safe for concurrent use.
 type Warden struct {
-	// Dispatcher is set before the node runs. Its nodes have the labels of [Labels].
+	// These are set before the node runs. The nodes of Dispatcher have the labels of [Labels].
 	leader.Dispatcher
+	Instances Instances
 
 	cfg   Config
 	died  bool // the previous process of this node ended without a planned stop
-	names *names
-	news  chan struct{} // capacity 1: the others must hear of something
+	table table
+	notes notes
+	// uncounted are the deaths that the previous process has left for [Warden.Introduce].
+	uncounted []note
+	saving    sync.Mutex // held while a file of the table is written
+
+	news         chan struct{} // capacity 1: the others must hear of something
+	turnsChanged chan struct{} // capacity 1: wakes [Warden.review]
 	// anyClosed is set while a node may be closed; see [node].closed.
 	anyClosed atomic.Bool
 	anyClaims atomic.Bool   // likewise for [node].claims
@@ -72,6 +95,8 @@ type Warden struct {
 	asks     map[askKey]*ask
 	grounds  map[scope]*ground
 	passed   []leader.AttemptID // that have outlived their trials here, until the others are told
+	waits    map[subject]*wait
+	refused  map[subject]bool // whose pauses have parked an instance
 }
 
 var _ suspicion.Warden = (*Warden)(nil)
@@ -79,17 +104,29 @@ var _ suspicion.Warden = (*Warden)(nil)
 // scope is a set of processes that share trials: the nodes if it is empty, else the workers of a task hub.
 type scope = history.TaskHub
 
-// New returns the warden of a node.
+// recently is how long after a loss the next death is taken to have the same cause.
+const recently = 10 * time.Minute
+
+// New returns the warden of a node, with what its previous process knew.
 func New(cfg Config) *Warden {
-	now, died := time.Now(), markServing(cfg)
+	now := time.Now()
 	w := &Warden{
-		cfg: cfg, died: died, names: openNames(cfg, died, now), news: make(chan struct{}, 1), asks: make(map[askKey]*ask), grounds: make(map[scope]*ground),
+		cfg: cfg, died: markServing(cfg), table: table{rows: make(map[subject]row)}, news: make(chan struct{}, 1), turnsChanged: make(chan struct{}, 1),
 		nodes: map[peer.NodeID]*node{cfg.Self: {process: cfg.Process, program: cfg.Program, started: now, closed: make(map[scope]time.Time)}},
+		asks:  make(map[askKey]*ask), grounds: make(map[scope]*ground), waits: make(map[subject]*wait), refused: make(map[subject]bool),
 	}
-	if died {
-		w.nodes[cfg.Self].crashed = now
-		w.ground("").settled = now.Add(settleTime)
-		if w.names.suspectedSince(now.Add(-recently)) { // suspects are about to come
+	w.load(now)
+	running := w.notes.open(cfg)
+	if !w.died {
+		return w
+	}
+	cfg.Log.Warn("the previous process of this node ended without a stop", "suspects", len(running))
+	w.uncounted = append(w.uncounted, running...)
+	w.notes.want()
+	w.nodes[cfg.Self].crashed = now
+	w.ground("").settled = now.Add(settleTime)
+	for s, r := range w.table.all() {
+		if s.Kind == activityKind && s.Hub == "" && now.Sub(r.Suspected) < recently { // suspects are about to come
 			w.close("", now.Add(settleTime))
 		}
 	}
@@ -102,8 +139,39 @@ func (w *Warden) Serve() {
 	w.cfg.RPC.Handle(methodPlace, w.handlePlace)
 }
 
-// Start tells the other nodes the news until the node stops. The membership must have started.
-func (w *Warden) Start() { w.cfg.Tasks.Go(w.spreadNews) }
+// Introduce counts the death of the previous process for the turns that it was running, and tells the nodes of
+// the stored layout, which may be nil. Call it before this node votes: its vote may let another node lead, and run the
+// same code.
+func (w *Warden) Introduce(ctx context.Context, known *layout.Layout) {
+	var nodes []peer.NodeID
+	if known != nil {
+		for _, n := range known.Nodes {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	if w.died {
+		w.greetAll(ctx, nodes) // first, because a change of an outdated record would replace what they know
+	}
+	for _, n := range w.uncounted {
+		w.countDeath(n)
+	}
+	if w.saveTurns(); len(w.uncounted) > 0 {
+		w.greetAll(ctx, nodes)
+	}
+	w.uncounted = nil
+}
+
+// Start tells the other nodes the news, and ends holds, until the node stops. The membership must have started.
+func (w *Warden) Start() {
+	w.cfg.Tasks.Go(w.spreadNews)
+	w.cfg.Tasks.Go(w.review)
+	if w.table.turns.Load() > 0 {
+		w.reviewTurns()
+	}
+}
+
+// Close ends the notes. Call it when no turn runs any more.
+func (w *Warden) Close() error { return w.notes.close() }
 
 func (w *Warden) scopeOf(work history.Work) scope {
 	if w.cfg.InGo(work) {
@@ -112,10 +180,12 @@ func (w *Warden) scopeOf(work history.Work) scope {
 	return work.Hub
 }
 
-func (w *Warden) nameOf(work history.Work) name { return name{w.scopeOf(work), work.Name} }
+func (w *Warden) nameOf(work history.Work) activityName {
+	return activityName{w.scopeOf(work), work.Name}
+}
 
 // workerProgram returns the program of the workers that run a name. Only Go workers tell theirs.
-func (w *Warden) workerProgram(n name) string {
+func (w *Warden) workerProgram(n activityName) string {
 	if w.cfg.WorkerProgram == nil {
 		return ""
 	}

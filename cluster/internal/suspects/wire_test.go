@@ -7,5 +7,6 @@ import (
 )
 
 func TestWireNames(t *testing.T) {
-	wiretest.CheckNames(t, map[string]any{"news": news{}, "place request": placeRequest{}}, map[string]any{"stored name": record{}})
+	wiretest.CheckNames(t, map[string]any{"news": news{}, "place request": placeRequest{}},
+		map[string]any{"stored name": activityRecord{}, "stored turns": storedTurns{}, "note": note{}})
 }

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -31,7 +31,7 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	if batch, err := e.code.Operations(ctx, req); !e.fallsToWorkers(work, err) {
 		return batch, err
 	}
-	return e.cfg.Guard.Operations(ctx, crashes.OfOperations(crashes.Workers, &req), req, e.operationsOnWorker)
+	return e.cfg.Warden.Operations(ctx, suspects.Host{SDK: true}, req, e.operationsOnWorker)
 }
 
 func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
@@ -55,7 +55,7 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 	case it.Operations == 0:
 		return failFirst(notText("the input of the operation", history.PayloadOf(req.Operations[0].Body)))
 	}
-	it.run = crashes.OfOperations(crashes.Workers, &req)
+	it.run = suspects.OfOperations(&req)
 	r, err := e.takeOver(ctx, s, it, &req)
 	if err == nil && r.answer == nil {
 		r, err = await(ctx, func(done func(reply, error)) { e.startSearch(ctx, it, req.Parked, done) })

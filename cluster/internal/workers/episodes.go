@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -26,13 +26,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 			return episode, err
 		}
 	}
-	ticket, err := e.cfg.Guard.Begin(ctx, crashes.OfEpisode(crashes.Workers, &req))
-	if err != nil {
-		return history.Episode{}, err
-	}
-	episode, err := e.episodeOnWorker(ctx, req)
-	ticket.End(crashes.OutcomeOfEpisode(episode, err))
-	return episode, err
+	return e.cfg.Warden.Episode(ctx, suspects.Host{SDK: true}, &req, func() (history.Episode, error) { return e.episodeOnWorker(ctx, req) })
 }
 
 func (e *Executor) episodeOnWorker(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
@@ -49,7 +43,7 @@ const maxStartBytes = 256 << 10
 // StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers, is in memory and
 // is small.
 func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, done func(history.Episode, error)) bool {
-	if req.Worker == nil || e.cfg.Guard.Knows(crashes.OfEpisode(crashes.Workers, &req).Subject) {
+	if req.Worker == nil || e.cfg.Warden.Knows(suspects.Host{SDK: true}, suspects.OfEpisode(&req)) {
 		return false
 	}
 	x := e.takeKept(&req)
@@ -112,7 +106,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 		done(e.finish(x, req, episode))
 		return
 	}
-	it.run = crashes.OfEpisode(crashes.Workers, req)
+	it.run = suspects.OfEpisode(req)
 	it.mayPark = req.Worker != nil && !req.LetFail
 	it.checksEnd = req.LostEnd != nil && x.activities <= 0 && len(x.children) == 0
 	it.cleansUp = x.cleanup.failure != nil

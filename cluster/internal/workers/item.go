@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -36,8 +36,8 @@ type item struct {
 	activity *leader.ActivityTask
 	// cleansUp is set once the code is told of a cancellation. It is not sent.
 	cleansUp bool
-	// run is what the guard is told if a worker ends with the item. It does not travel.
-	run crashes.Run
+	// run is what the warden is told if a worker ends with the item. It does not travel.
+	run suspects.Run
 	// mayPark is set for an episode with a history, unless an operator lets it fail. It is not sent.
 	mayPark bool
 	// checksEnd is set if an empty answer could leave the run stuck; see lostends.go. It is not sent.

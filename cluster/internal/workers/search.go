@@ -121,7 +121,7 @@ func (s *search) replied(c *candidate, r reply) {
 	switch {
 	case r.answer != nil || s.ended:
 		s.endAndUnlock(r, s.ctx.Err())
-	case r.Gone && s.executor.cfg.Guard.Lost(s.item.run, c.ID, "worker "+c.Name):
+	case r.Gone && s.executor.cfg.Warden.WorkerDied(s.item.run, c.ID, c.Name):
 		s.endAndUnlock(r, leader.ErrSuspect)
 	case !newest: // the next worker has the item already
 		s.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
+	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -57,10 +57,10 @@ type Config struct {
 	TakeResult func(leader.ActivityResult) bool
 	// StoreIfAlone replaces a file of the data directory, unless the cluster has other nodes. It blocks, and may be nil.
 	StoreIfAlone func(file string, content []byte) error
-	// Guard holds episodes and operations that end one worker after the other. It may be nil.
-	Guard *crashes.Guard
-	RPC   *rpc.Endpoint
-	Log   *slog.Logger
+	// Warden holds episodes and operations that end one worker after the other. It may be nil.
+	Warden *suspects.Warden
+	RPC    *rpc.Endpoint
+	Log    *slog.Logger
 	// Memory is the budget of the node. The zero value has no limits.
 	Memory memory.Budget
 	// Ctx ends with the node. Tasks counts the goroutines that run under it.
