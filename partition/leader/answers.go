@@ -75,10 +75,10 @@ func (an *answers) messageWritten(q *request, in *loadedInstance) {
 		a = StartAnswer{in.record.StartedAs(), q.orStart != nil && q.orStart.started}
 	}
 	switch r := q.command.(type) {
-	case *UpdateRequest, *CallRequest:
+	case *updateCommand, *callCommand:
 		an.acceptUpdate(q, in)
 		return
-	case *StartRequest:
+	case *startCommand:
 		a = StartAnswer{Execution: r.Execution, Started: true}
 	}
 	an.conclude(q, a, nil)
@@ -91,12 +91,12 @@ func (an *answers) messageDropped(q *request) {
 	}
 	var err error
 	switch r := q.command.(type) {
-	case *UpdateRequest:
+	case *updateCommand:
 		an.concludeUpdate(q, r, nil, false)
 		return
-	case *RaiseRequest:
+	case *raiseCommand:
 		err = r.ended()
-	case *CompleteRequest, *ResolveRequest:
+	case *completeCommand, *resolveCommand:
 		err = ErrStale
 	}
 	an.conclude(q, StartAnswer{}, err)
@@ -114,7 +114,7 @@ func (an *answers) conclude(q *request, a StartAnswer, err error) {
 // addressOf returns the address under which the answer to a request is remembered: that of its instance.
 // A purge must leave nothing with the name of the instance, so its answer stands under no name.
 func (an *answers) addressOf(q *request) partition.Address {
-	if _, ok := q.command.(*PurgeRequest); ok {
+	if _, ok := q.command.(*purgeCommand); ok {
 		return partition.NewAddress(an.cfg.Partition, "", "")
 	}
 	return partition.NewAddress(an.cfg.Partition, q.instance.Hub, q.instance.ID)

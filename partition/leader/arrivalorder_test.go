@@ -46,14 +46,14 @@ func TestLateEventOvertakesNoTimer(t *testing.T) {
 		n, code := newListener(t)
 		n.settle(n.start("a", "listen"))
 		if suspended {
-			n.must(n.do("a", &SuspendRequest{}))
+			n.must(n.do("a", &suspendCommand{}))
 		}
 		n.must(n.raise("a", "timely", 0))
 		n.now = n.now.Add(3 * time.Hour)
 		n.must(n.raise("a", "late", 0))
 		n.now = n.now.Add(24 * time.Hour)
 		n.must(n.raise("a", "last", 0))
-		n.must(n.do("a", &ResumeRequest{}))
+		n.must(n.do("a", &resumeCommand{}))
 		n.expect("the order", strings.Join(code.heard, " "), "timely timer2 timer1 late timer3 last")
 	}
 }

@@ -21,10 +21,12 @@ type CancelRequest struct {
 // works even if too many events wait for the instance. Errors: [ErrNotFound], and those of all
 // requests.
 func (l *Leader) Cancel(ctx context.Context, req CancelRequest) error {
-	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*cancelCommand)(&req)})
 }
 
-func (r *CancelRequest) do(l *loop, q *request, in *loadedInstance) error {
+type cancelCommand CancelRequest
+
+func (r *cancelCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)

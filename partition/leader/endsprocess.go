@@ -70,7 +70,7 @@ func (pk *parking) scanHeld() {
 
 // resolveOperation gives the next operation of an entity an outcome without running it, if the entity is held, the
 // operation panics, or no code runs it. The state stays. Only a held one may have acted outside.
-func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstance) error {
+func (r *resolveCommand) resolveOperation(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil

@@ -42,7 +42,7 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 		return history.OperationResult{}, err
 	}
 	defer rd.replies.remove(w)
-	o, err := l.await(ctx, &request{instance: req.Entity, identity: req.Identity, command: &req, waiter: w})
+	o, err := l.await(ctx, &request{instance: req.Entity, identity: req.Identity, command: (*callCommand)(&req), waiter: w})
 	var reply UpdateReply
 	switch {
 	case err != nil:
@@ -54,8 +54,10 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 	return history.OperationResult{Result: reply.Result, Failure: reply.Failure}, err
 }
 
+type callCommand CallRequest
+
 // known answers a call that came before. It returns false for a new one.
-func (r *CallRequest) known(l *loop, q *request, in *loadedInstance) (bool, error) {
+func (r *callCommand) known(l *loop, q *request, in *loadedInstance) (bool, error) {
 	u, err := partition.ReadUpdate(&l.state, in.addr, q.identity.ID, q.identity.Sent)
 	if err != nil || u == nil {
 		return false, err
@@ -65,7 +67,7 @@ func (r *CallRequest) known(l *loop, q *request, in *loadedInstance) (bool, erro
 }
 
 // answerAgain answers a call with what is remembered of it.
-func (r *CallRequest) answerAgain(l *loop, q *request, u *partition.Update) {
+func (r *callCommand) answerAgain(l *loop, q *request, u *partition.Update) {
 	if u.Done {
 		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure})
 	} else {
@@ -73,7 +75,7 @@ func (r *CallRequest) answerAgain(l *loop, q *request, u *partition.Update) {
 	}
 }
 
-func (r *CallRequest) do(l *loop, q *request, in *loadedInstance) error {
+func (r *callCommand) do(l *loop, q *request, in *loadedInstance) error {
 	return l.postOperation(q, in, &history.EntityOperationCalled{
 		Operation: r.Operation, Input: r.Input, Section: history.NoID, Trace: r.Trace, Request: q.identity.ID, Sent: q.identity.Sent,
 	})

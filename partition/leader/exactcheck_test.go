@@ -78,7 +78,7 @@ func (w *world) checkRow(p uint32, key, value []byte) {
 
 func (w *world) checkAcknowledged(q request) {
 	addr := exactAddress(q.instance.ID)
-	if _, ok := q.command.(*PurgeRequest); ok {
+	if _, ok := q.command.(*purgeCommand); ok {
 		w.require(w.record(addr) == nil, afterCommit, "the purge of %s was acknowledged", addr)
 		return
 	}

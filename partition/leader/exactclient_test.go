@@ -74,11 +74,11 @@ func (c *exactClient) try(q *request, action int) {
 func firstExecution(id string) history.ExecutionID { return history.ExecutionID("x" + id) }
 
 func (c *exactClient) start(id, program string) *exactClient {
-	return c.send(id, &StartRequest{Instance: ref(id), Name: program, Execution: firstExecution(id)})
+	return c.send(id, &startCommand{StartRequest: StartRequest{Instance: ref(id), Name: program, Execution: firstExecution(id)}})
 }
 
 func (c *exactClient) raise(data string) *exactClient {
-	return c.send(c.id, &RaiseRequest{Name: "go", Data: history.Payload(data)})
+	return c.send(c.id, &raiseCommand{Name: "go", Data: history.Payload(data)})
 }
 
 // await reads the status until the instance has ended, and compares it.

@@ -26,7 +26,7 @@ func TestDealExactStates(t *testing.T) {
 		s.plan = append(s.plan, planStep{0, "the client of i99, whose clock is far ahead, purges an instance", func(w *world) {
 			c := &exactClient{w: w, id: "i99", ahead: time.Hour} // so the purge refuses the whole slot
 			w.clients, w.ledger.purged = append(w.clients, c), append(w.ledger.purged, c.id)
-			c.run("seq:1", "0").send(c.id, &PurgeRequest{}).next()
+			c.run("seq:1", "0").send(c.id, &purgeCommand{}).next()
 		}})
 		for at := 20 * time.Millisecond; at < 12*time.Second; at += at/3 + 10*time.Millisecond {
 			s.plan = append(s.plan, planStep{at, "the state is dealt out", func(w *world) {

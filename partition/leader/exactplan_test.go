@@ -86,15 +86,15 @@ var exactClients = []struct {
 	}},
 	{"raises events across continue-as-new, and purges", func(c *exactClient) {
 		c.w.ledger.purged = append(c.w.ledger.purged, c.id)
-		c.start(c.id, "spell").raise("a").raise("b").raise("c").await(history.Completed, "abc").send(c.id, &PurgeRequest{})
+		c.start(c.id, "spell").raise("a").raise("b").raise("c").await(history.Completed, "abc").send(c.id, &purgeCommand{})
 	}},
 	{"lets another instance send events", func(c *exactClient) {
 		c.start(c.id, "spell").start(c.id+"a", "dictate:"+c.id).await(history.Completed, "abc")
 	}},
 	{"signals the counter, for now and for later", func(c *exactClient) {
 		c.w.ledger.additions += 2
-		c.send(exactCounter, &SignalRequest{Operation: "add:1"})
-		c.send(exactCounter, &SignalRequest{Operation: "add:1", ScheduledTime: exactBegin.Add(c.w.now + 3*time.Second)})
+		c.send(exactCounter, &signalCommand{Operation: "add:1"})
+		c.send(exactCounter, &signalCommand{Operation: "add:1", ScheduledTime: exactBegin.Add(c.w.now + 3*time.Second)})
 	}},
 	{"calls the counter", func(c *exactClient) {
 		c.w.ledger.additions++
@@ -106,22 +106,22 @@ var exactClients = []struct {
 	}},
 	{"terminates the holder of two locks", func(c *exactClient) {
 		c.start(c.id, "hog").then("pauses", func() { c.w.after(10*c.w.delay(c.id), c.next) })
-		c.send(c.id, &TerminateRequest{}).await(history.Terminated, "")
+		c.send(c.id, &terminateCommand{}).await(history.Terminated, "")
 	}},
 	{"suspends and resumes", func(c *exactClient) {
-		c.start(c.id, "haste:4").send(c.id, &SuspendRequest{}).send(c.id, &ResumeRequest{}).await(history.Completed, "0,1,2,3")
+		c.start(c.id, "haste:4").send(c.id, &suspendCommand{}).send(c.id, &resumeCommand{}).await(history.Completed, "0,1,2,3")
 	}},
 	{"suspends and resumes a family", func(c *exactClient) {
-		c.start(c.id, "call:"+c.id+"-child/haste:4").send(c.id, &SuspendRequest{Recurse: true}).then("pauses", func() { c.w.after(10*c.w.delay(c.id), c.next) })
-		c.send(c.id, &ResumeRequest{}).await(history.Completed, "0,1,2,3")
+		c.start(c.id, "call:"+c.id+"-child/haste:4").send(c.id, &suspendCommand{Recurse: true}).then("pauses", func() { c.w.after(10*c.w.delay(c.id), c.next) })
+		c.send(c.id, &resumeCommand{}).await(history.Completed, "0,1,2,3")
 	}},
 	{"purges an instance", func(c *exactClient) {
 		c.w.ledger.purged = append(c.w.ledger.purged, c.id)
-		c.run("seq:1", "0").send(c.id, &PurgeRequest{})
+		c.run("seq:1", "0").send(c.id, &purgeCommand{})
 	}},
 	{"runs in a queue with one place", func(c *exactClient) { c.queue("seq:2").await(history.Completed, "0,1") }},
 	{"gives its place in the queue up, and gets it back", func(c *exactClient) { c.queue("aside").raise("a").await(history.Completed, "back") }},
-	{"terminates a run in the queue", func(c *exactClient) { c.queue("spell").send(c.id, &TerminateRequest{}).await(history.Terminated, "") }},
+	{"terminates a run in the queue", func(c *exactClient) { c.queue("spell").send(c.id, &terminateCommand{}).await(history.Terminated, "") }},
 	{"reads what activities write at once", func(c *exactClient) { c.stream("fan:2", false, "0", "1").await(history.Completed, "0,1") }},
 	{"reads what an activity writes that fails once", func(c *exactClient) { c.stream("retry:3", false, "x").await(history.Completed, "x") }},
 	{"reads what an activity keeps at heartbeats", func(c *exactClient) { c.stream("retry:3", true, "x").await(history.Completed, "x") }},
@@ -129,13 +129,13 @@ var exactClients = []struct {
 	{"rewinds a failed instance", func(c *exactClient) {
 		c.w.ledger.rewound = append(c.w.ledger.rewound, c.id)
 		again := &history.Guard{Decisions: []history.Decision{{Choice: history.RunAgain, Step: "broken"}}}
-		c.start(c.id, "stumble").await(history.Failed, "").send(c.id, &RewindRequest{Guard: again}).await(history.Completed, "a")
+		c.start(c.id, "stumble").await(history.Failed, "").send(c.id, &rewindCommand{Guard: again}).await(history.Completed, "a")
 	}},
 }
 
 // queue starts a run in the one queue. If a place is lost, the other runs never end.
 func (c *exactClient) queue(program string) *exactClient {
-	return c.send(c.id, &StartRequest{Instance: ref(c.id), Name: program, Execution: firstExecution(c.id), Queue: queueOf("q.k.1")})
+	return c.send(c.id, &startCommand{StartRequest: StartRequest{Instance: ref(c.id), Name: program, Execution: firstExecution(c.id), Queue: queueOf("q.k.1")}})
 }
 
 func init() {

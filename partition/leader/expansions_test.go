@@ -68,12 +68,12 @@ func TestRewindIsRefusedIfItsPayloadsExceedTheMemory(t *testing.T) {
 
 	small := memory.NewPool(2 * size)
 	n.loop.cfg.Memory.Replays, n.loop.cfg.Memory.Executions = small, 0
-	if err := n.do("a", &RewindRequest{}); !errors.Is(err, ErrNotRewindable) || !strings.Contains(err.Error(), "that it needs again") {
+	if err := n.do("a", &rewindCommand{}); !errors.Is(err, ErrNotRewindable) || !strings.Contains(err.Error(), "that it needs again") {
 		t.Fatalf("the rewind has ended with %v", err)
 	}
 	n.expect("state", n.state("a"), history.Failed.String())
 	n.expect("memory in use", small.Used(), int64(0))
 
 	n.loop.cfg.Memory = n.budget
-	n.must(n.do("a", &RewindRequest{}))
+	n.must(n.do("a", &rewindCommand{}))
 }

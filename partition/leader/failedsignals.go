@@ -133,12 +133,12 @@ func (d *hubDeletion) deleteFailedSignals(hub history.TaskHub) (int, error) {
 
 // purgeWithoutRecord answers the purge of an instance that has no record. It may still have failed signals, dropped events,
 // replies, or the mark of a used ID.
-func (r *PurgeRequest) purgeWithoutRecord(l *loop, q *request, in *loadedInstance) error {
+func (r *purgeCommand) purgeWithoutRecord(l *loop, q *request, in *loadedInstance) error {
 	found, err := partition.FreeID(&l.state, l.cfg.secret(), in.addr, r.Parent)
 	if err != nil {
 		return err
 	}
-	if r.IsChild(nil) {
+	if (*PurgeRequest)(r).IsChild(nil) {
 		kept, err := l.failedSignals.purge(in)
 		if err == nil && in.entity != nil {
 			err = partition.PurgeReplies(&l.state, in.addr)

@@ -64,9 +64,9 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 		switch req.Action {
 		case history.Raise:
 			f.Awaited = awaits(rec, req.Event)
-			f.setObstacle(rd.refuseRaise(rec, req.Event))
+			setObstacle(&f, rd.refuseRaise(rec, req.Event))
 		case history.Restart:
-			f.setObstacle(rd.space().refuse(&StartRequest{}, !req.NewID))
+			setObstacle(&f, rd.space().refuse(&startCommand{}, !req.NewID))
 		case history.RetryNow:
 			return rd.forecastRetry(s, addr, rec, req.Task, &f)
 		case history.Resolve:
@@ -84,7 +84,7 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 	return f, err
 }
 
-func (f *Forecast) setObstacle(refusal error) {
+func setObstacle(f *Forecast, refusal error) {
 	if refusal != nil {
 		f.Obstacle = refusal.Error()
 	}
@@ -99,7 +99,7 @@ func (rd *readers) space() (s space) {
 }
 
 func (rd *readers) refuseRaise(rec *partition.Record, name string) error {
-	if err := rd.space().refuse(&RaiseRequest{}, true); err != nil {
+	if err := rd.space().refuse(&raiseCommand{}, true); err != nil {
 		return err
 	}
 	return rd.cfg.Limits.refuseCount(rec, rec.Stored, history.Untaken{Name: name})
@@ -121,7 +121,7 @@ func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec
 	f.Activity = history.Cause{Kind: history.WaitsForActivity, Task: &task}
 	rd.describeActivity(addr, &f.Activity, row)
 	due := !row.NextAttempt.After(rd.cfg.Clock()) && f.Activity.State != history.ActivityHeld
-	f.setObstacle(refuseRetry(rec, row, f.Activity.State == history.ActivityRunning, due))
+	setObstacle(f, refuseRetry(rec, row, f.Activity.State == history.ActivityRunning, due))
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 	}
 	if rec.Status == history.Failed || child != nil && RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
-			f.setObstacle(refusal)
+			setObstacle(f, refusal)
 			return nil
 		}
 		var taken need
@@ -150,11 +150,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: req.Guard, WithParent: child != nil}
+		o := partition.RewindOptions{Undone: req.Undone, Notes: findingsAbout(req.Found, rec).Notes, Guard: req.Guard, WithParent: child != nil}
 		f.Rewind, err = partition.ForecastRewind(counted, addr, rec, o)
 	}
 	if errors.Is(err, ErrNotRewindable) {
-		f.setObstacle(err)
+		setObstacle(f, err)
 		return nil
 	}
 	return err

@@ -26,9 +26,6 @@ type ForkRequest struct {
 	Home     string           `msgpack:",omitempty"`
 	// Scheduled is nil unless the fork belongs to a schedule.
 	Scheduled *contract.Scheduled `msgpack:",omitempty"`
-
-	fork    *partition.Fork
-	problem error // why there is none
 }
 
 // Fork starts a fork. It returns when that is committed. Errors: [ErrExists], [ErrNotForkable], and
@@ -37,11 +34,18 @@ func (l *Leader) Fork(ctx context.Context, req ForkRequest) (StartAnswer, error)
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return StartAnswer{}, err
 	}
-	req.fork, req.problem = partition.ReadFork(req.Past, req.Payloads, req.Of)
-	return l.call(ctx, &request{instance: req.Instance, identity: req.Identity, command: &req})
+	c := &forkCommand{ForkRequest: req}
+	c.fork, c.problem = partition.ReadFork(req.Past, req.Payloads, req.Of)
+	return l.call(ctx, &request{instance: req.Instance, identity: req.Identity, command: c})
 }
 
-func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
+type forkCommand struct {
+	ForkRequest
+	fork    *partition.Fork
+	problem error // why there is none
+}
+
+func (r *forkCommand) do(l *loop, q *request, in *loadedInstance) error {
 	use, err := l.instances.findUse(in, false, nil)
 	switch {
 	case err != nil:
@@ -69,7 +73,7 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 }
 
 // fork writes a new instance with the history of another one, and lets it run on from there.
-func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
+func (ep *episodes) fork(in *loadedInstance, r *forkCommand) error {
 	ep.instances.create(in, joinSchedule(r.Scheduled, in.ref.ID, r.fork.Started(r.Execution, ep.now)))
 	if p := in.record.Place; p != nil {
 		p.Age = r.QueueAge

@@ -73,7 +73,7 @@ func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, er
 }
 
 // decide gives such a run the decisions of a request, and tries it again.
-func (r *RewindRequest) decide(l *loop, q *request, in *loadedInstance) error {
+func (r *rewindCommand) decide(l *loop, q *request, in *loadedInstance) error {
 	all, err := moreDecisions(in.record, r.Guard)
 	if err != nil {
 		l.answer(q, StartAnswer{}, err)

@@ -56,7 +56,7 @@ func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, 
 		if rec == nil || rec.Entity != nil || !req.Earlier && req.Execution != "" && req.Execution != rec.Execution {
 			return ErrNotFound
 		}
-		if err := req.Run.check(rec.StartedAs()); err != nil {
+		if err := req.Run.Check(rec.StartedAs()); err != nil {
 			return err
 		}
 		if rec = rec.Of(req.Execution); rec == nil {

@@ -16,7 +16,7 @@ import (
 
 // oldStart is an input. It writes an instance as an older release did: without the index, and perhaps without lists.
 type oldStart struct {
-	*StartRequest
+	*startCommand
 	listed bool
 }
 
@@ -77,7 +77,7 @@ func backfillThroughCrashes(t *testing.T, listed bool) {
 		const all = 40
 		s.lead()
 		for i := range all {
-			must(nil, s.leader.loop.inputs.push(oldStart{new(start(i)), listed}, internalInputs))
+			must(nil, s.leader.loop.inputs.push(oldStart{&startCommand{StartRequest: start(i)}, listed}, internalInputs))
 		}
 		s.crash()
 		old := readMeta()

@@ -81,9 +81,9 @@ func isManagement(i input) bool {
 		return false
 	case *request:
 		switch command := q.command.(type) {
-		case *StartRequest:
+		case *startCommand:
 			return command.Instance.Hub == jobsHub
-		case *ForkRequest, *RaiseRequest, *UpdateRequest, *SignalRequest, *CallRequest, *CompleteRequest, *HeartbeatRequest:
+		case *forkCommand, *raiseCommand, *updateCommand, *signalCommand, *callCommand, *completeCommand, *heartbeatCommand:
 			return false
 		}
 	}

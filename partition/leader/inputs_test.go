@@ -9,22 +9,22 @@ func TestManagementHasRoomOfItsOwn(t *testing.T) {
 	q := newInputQueue(Limits{Requests: 4})
 	push := func(c command) error { return q.push(&request{command: c}, requestInputs) }
 	for range 4 {
-		if err := push(&StartRequest{}); err != nil {
+		if err := push(&startCommand{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, work := range []command{&StartRequest{}, &RaiseRequest{}, &SignalRequest{}, &UpdateRequest{}} {
+	for _, work := range []command{&startCommand{}, &raiseCommand{}, &signalCommand{}, &updateCommand{}} {
 		if refusal, ok := errors.AsType[*OverloadError](push(work)); !ok || refusal.RetryAfter <= 0 {
 			t.Errorf("%T: %v", work, refusal)
 		}
 	}
-	for _, relief := range []command{&TerminateRequest{}, &SuspendRequest{}, &CancelRequest{}, &StartRequest{Instance: InstanceRef{Hub: jobsHub}}} {
+	for _, relief := range []command{&terminateCommand{}, &suspendCommand{}, &cancelCommand{}, &startCommand{StartRequest: StartRequest{Instance: InstanceRef{Hub: jobsHub}}}} {
 		if err := push(relief); err != nil {
 			t.Errorf("%T: %v", relief, err)
 		}
 	}
 	// It may be a part of a recursive termination, so the error must not say that nothing was done.
-	if err := push(&TerminateRequest{}); err != ErrOverloaded {
+	if err := push(&terminateCommand{}); err != ErrOverloaded {
 		t.Errorf("beyond that room: %v", err)
 	}
 }

@@ -23,7 +23,7 @@ func TestLargePayloadWaitsForItsEpisode(t *testing.T) {
 		t.Run(fmt.Sprintf("%d bytes after %d", c.bytes, c.waits), func(t *testing.T) {
 			s := newStepper(t)
 			start := s.start("a", "sleep:1h")
-			start.command.(*StartRequest).Input = history.Payload(bytes.Repeat([]byte("x"), c.bytes))
+			start.command.(*startCommand).Input = history.Payload(bytes.Repeat([]byte("x"), c.bytes))
 			s.step(start)
 			for range c.waits {
 				s.now = s.now.Add(s.loop.cfg.Limits.StoreAfter)

@@ -38,15 +38,15 @@ func (l *Leader) awaitRoom(ctx context.Context, q *request) (taken int64, err er
 
 func payloadBytesOf(q *request) int {
 	switch r := q.command.(type) {
-	case *StartRequest:
+	case *startCommand:
 		return len(r.Input)
-	case *RaiseRequest:
+	case *raiseCommand:
 		return len(r.Data)
-	case *SignalRequest:
+	case *signalCommand:
 		return len(r.Input)
-	case *UpdateRequest:
+	case *updateCommand:
 		return len(r.Input)
-	case *CallRequest:
+	case *callCommand:
 		return len(r.Input)
 	}
 	return 0

@@ -22,7 +22,7 @@ func (l *Leader) LetFail(ctx context.Context, req LetFailRequest) error {
 	if err := validateAny(req.Instance, req.Identity); err != nil {
 		return err
 	}
-	_, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	_, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*letFailCommand)(&req)})
 	if errors.Is(err, ErrStale) && req.Instance.ID.IsEntity() {
 		return contract.Because(ErrStale, "it is not parked for a panic")
 	}
@@ -32,7 +32,9 @@ func (l *Leader) LetFail(ctx context.Context, req LetFailRequest) error {
 	return err
 }
 
-func (*LetFailRequest) do(l *loop, q *request, in *loadedInstance) error {
+type letFailCommand LetFailRequest
+
+func (*letFailCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)

@@ -174,7 +174,7 @@ func (l *Leader) ChangeLimiter(ctx context.Context, req ChangeLimiterRequest) er
 	if err := validateCommon(owner, req.Identity); err != nil {
 		return err
 	}
-	_, err := l.call(ctx, &request{instance: owner, identity: req.Identity, command: &req})
+	_, err := l.call(ctx, &request{instance: owner, identity: req.Identity, command: (*changeLimiterCommand)(&req)})
 	if errors.Is(err, ErrNotFound) {
 		return noLimiterError(c.Limiter)
 	}
@@ -202,7 +202,9 @@ func validateLimiterChange(c history.LimiterChange) (err error) {
 	return err
 }
 
-func (r *ChangeLimiterRequest) do(l *loop, q *request, in *loadedInstance) error {
+type changeLimiterCommand ChangeLimiterRequest
+
+func (r *changeLimiterCommand) do(l *loop, q *request, in *loadedInstance) error {
 	ls, c, a := &l.limiters, r.Change, in.addr
 	if err := ls.refuse(r.Hub); err != nil {
 		q.done <- outcome{err: err}

@@ -14,7 +14,7 @@ import (
 func (o *ownerTest) change(c history.LimiterChange) {
 	o.Helper()
 	c.Limiter = "provider"
-	q := &request{instance: InstanceRef{"default", history.LimiterOwner(c.Limiter)}, command: &ChangeLimiterRequest{Hub: "default", Change: c}, done: make(chan outcome, 1)}
+	q := &request{instance: InstanceRef{"default", history.LimiterOwner(c.Limiter)}, command: &changeLimiterCommand{Hub: "default", Change: c}, done: make(chan outcome, 1)}
 	o.must(o.leader.loop.inputs.push(q, requestInputs))
 	if o.run(100 * time.Millisecond); len(q.done) == 0 {
 		o.Fatalf("no answer to %+v", c)

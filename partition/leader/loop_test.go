@@ -73,7 +73,7 @@ func (s *stepper) episodes() []input {
 }
 
 func (s *stepper) start(id, name string) *request {
-	start := &StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID("x-" + id)}
+	start := &startCommand{StartRequest: StartRequest{Instance: ref(id), Name: name, Execution: history.ExecutionID("x-" + id)}}
 	return &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
 }
 

@@ -102,7 +102,7 @@ func (n *smallNode) do(id string, c command) error {
 
 func (n *smallNode) raise(id, name string, bytes int) error {
 	n.t.Helper()
-	return n.do(id, &RaiseRequest{Name: name, Data: make(history.Payload, bytes)})
+	return n.do(id, &raiseCommand{Name: name, Data: make(history.Payload, bytes)})
 }
 
 func (n *smallNode) must(err error) {
@@ -160,7 +160,7 @@ func TestEndOfLeadershipGivesMemoryBack(t *testing.T) {
 	n := newSmallNode(t, "runs", "waits")
 	pool := n.budget.Replays
 	for _, id := range []string{"runs", "waits"} {
-		n.loop.taken = append(n.loop.taken, &request{instance: ref(id), command: &RaiseRequest{Name: "data", Data: make(history.Payload, 3<<20)}, done: make(chan outcome, 1)})
+		n.loop.taken = append(n.loop.taken, &request{instance: ref(id), command: &raiseCommand{Name: "data", Data: make(history.Payload, 3<<20)}, done: make(chan outcome, 1)})
 	}
 	_, err := n.loop.step()
 	n.must(err)
@@ -194,7 +194,7 @@ func TestBytesOfUntakenEvents(t *testing.T) {
 	n := newSmallNode(t, "deaf", "suspended")
 	n.code.deaf = true
 	n.loop.cfg.Limits.UntakenBytes, n.loop.cfg.Limits.FullBytes = 10_000, 20_000
-	n.must(n.do("suspended", &SuspendRequest{}))
+	n.must(n.do("suspended", &suspendCommand{}))
 	for _, id := range []string{"deaf", "suspended"} {
 		n.must(n.raise(id, "data", 5000))
 		n.must(n.raise(id, "data", 5000))
@@ -216,7 +216,7 @@ func TestBytesOfUntakenEvents(t *testing.T) {
 func TestResultsLeaveRoomForEvents(t *testing.T) {
 	n := newSmallNode(t, "suspended", "lacks memory")
 	n.loop.cfg.Limits.UntakenBytes = 10_000
-	n.must(n.do("suspended", &SuspendRequest{}))
+	n.must(n.do("suspended", &suspendCommand{}))
 	n.budget.LightReplays.Add(n.budget.LightReplays.Size())
 	for _, id := range []string{"suspended", "lacks memory"} {
 		in, err := n.loop.instances.load(ref(id))
@@ -240,7 +240,7 @@ func TestQuerySeesEarlierEventsAfterAWaitForMemory(t *testing.T) {
 		pool.Add(pool.Size())
 		last := ask()
 		if firstQuery == "none" { // the turn begins for the query, and lacks the memory for a replay
-			n.settle(&request{instance: ref("a"), command: &RaiseRequest{Name: "data"}, done: make(chan outcome, 1)}, last)
+			n.settle(&request{instance: ref("a"), command: &raiseCommand{Name: "data"}, done: make(chan outcome, 1)}, last)
 		} else {
 			n.settle(ask())
 			n.must(n.raise("a", "data", 0))
@@ -278,7 +278,7 @@ func TestRunnableInstancesLeaveAFullPool(t *testing.T) {
 		}
 	}
 	for i := range instances {
-		n.loop.taken = append(n.loop.taken, &request{instance: ref(fmt.Sprint(i)), command: &RaiseRequest{Name: "end"}, done: make(chan outcome, 1)})
+		n.loop.taken = append(n.loop.taken, &request{instance: ref(fmt.Sprint(i)), command: &raiseCommand{Name: "end"}, done: make(chan outcome, 1)})
 		if i%100 == 99 {
 			_, err := n.loop.step() // no episode ends
 			n.must(err)

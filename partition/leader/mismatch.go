@@ -11,7 +11,7 @@ const mismatchLogPause = time.Minute
 // checkOrchestrator returns the refusal of a start whose ID belongs to a run of another orchestrator. If the start uses
 // that run instead, the mismatch is noted.
 func (q *request) checkOrchestrator(l *loop, in *loadedInstance) error {
-	start, _ := q.command.(*StartRequest)
+	start, _ := q.command.(*startCommand)
 	if q.orStart != nil {
 		start = &q.orStart.start
 	}

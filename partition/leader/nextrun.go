@@ -62,7 +62,7 @@ func (q *request) startNote(in *loadedInstance) []byte {
 	if q.orStart == nil || q.tied || q.orStart.start.Reuse[history.Completed] != Replace {
 		return nil
 	}
-	if _, event := q.command.(*RaiseRequest); event && in.record.Episodes > 0 && !in.record.TracksMessages() || !in.record.IsRunOf(q.orStart.start.Name) {
+	if _, event := q.command.(*raiseCommand); event && in.record.Episodes > 0 && !in.record.TracksMessages() || !in.record.IsRunOf(q.orStart.start.Name) {
 		return nil
 	}
 	return history.Note{With: q.orStart.start.started(), Timeout: q.orStart.start.Timeout}.Extra()
@@ -153,7 +153,7 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, t partition.Turn, m *mess
 	movesOn := m.request != nil && m.Event.HasNote() && in.record.Status == history.Completed
 	lost, tracks := t.MayHaveLost(m.Event) && !movesOn, in.record.TracksMessages()
 	if q := m.request; lost && q != nil && (tracks || q.orStart == nil || q.orStart.started) {
-		ep.answers.concludeUpdate(q, q.command.(*UpdateRequest), in.record, true)
+		ep.answers.concludeUpdate(q, q.command.(*updateCommand), in.record, true)
 		m.request = nil
 	}
 	if m.Number == 0 {

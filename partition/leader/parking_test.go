@@ -50,7 +50,7 @@ func TestEntityWaitsForItsReleaseWithoutEnd(t *testing.T) {
 		n.expect("waits "+when, in.record.Parked.AwaitsRelease(), waits)
 	}
 	for range 2 {
-		n.must(n.do(id, &SignalRequest{Entity: ref(id), Operation: "add"}))
+		n.must(n.do(id, &signalCommand{Entity: ref(id), Operation: "add"}))
 	}
 	expect("after the rollback", "+", true)
 	for range 2 {

@@ -35,7 +35,7 @@ func (l *loop) stillPaused() bool {
 // may want that before all continue. A run that gets a place meanwhile has no turn, and nobody is given a permit.
 func allowedWhilePaused(c command) bool {
 	switch c.(type) {
-	case *TerminateRequest, *SuspendRequest, *ChangeQueueRequest, *ChangeLimiterRequest:
+	case *terminateCommand, *suspendCommand, *changeQueueCommand, *changeLimiterCommand:
 		return true
 	}
 	return false

@@ -97,7 +97,7 @@ func (rd *readers) statusWithin(ctx context.Context, req StatusRequest) (in Inst
 	}
 	err = rd.readPayloads(ctx, func(m *rowMeter) (err error) {
 		in, err = rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
-			if err := req.Run.check(rec.StartedAs()); err != nil {
+			if err := req.Run.Check(rec.StartedAs()); err != nil {
 				return err
 			}
 			return addPayloads(m.on(s), addr, rec, true, in)

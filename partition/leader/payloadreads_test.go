@@ -40,7 +40,7 @@ func TestLargeReadsWaitAndSmallOnesPass(t *testing.T) {
 func TestLargeRequestIsRefusedWithoutMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &Leader{loop: &loop{base: &base{cfg: Config{Memory: memory.Divide(memory.Minimum)}}}}
-		large := &request{command: &RaiseRequest{Data: make([]byte, 8<<20)}}
+		large := &request{command: &raiseCommand{Data: make([]byte, 8<<20)}}
 		if _, err := l.awaitRoom(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestLargeRequestIsRefusedWithoutMemory(t *testing.T) {
 		if _, whole := errors.AsType[*OverloadError](err); !whole {
 			t.Errorf("a second large request: %v", err)
 		}
-		if _, err := l.awaitRoom(t.Context(), &request{command: &RaiseRequest{Data: make([]byte, 1000)}}); err != nil {
+		if _, err := l.awaitRoom(t.Context(), &request{command: &raiseCommand{Data: make([]byte, 1000)}}); err != nil {
 			t.Errorf("a small request: %v", err)
 		}
 	})

@@ -15,7 +15,7 @@ func TestTentativeStartsAreBounded(t *testing.T) {
 	s := newOwnerStepper(t)
 	start := func(n int) *request {
 		q := s.start(fmt.Sprint("run-", n), "seq:1")
-		r := q.command.(*StartRequest)
+		r := q.command.(*startCommand)
 		r.Queue, r.Input = queueOf("runs.k"), make(history.Payload, maxTentativeBytes/4)
 		s.settle(q)
 		return q
@@ -56,7 +56,7 @@ func TestRepeatedStartTakesItsTicketOver(t *testing.T) {
 	for _, execution := range []history.ExecutionID{"first", "second"} {
 		s.loop.instances.tentative = tentativeStarts{} // all that a new leader lacks
 		q := s.start("a", "seq:1")
-		r := q.command.(*StartRequest)
+		r := q.command.(*startCommand)
 		q.identity, r.Execution, r.Queue = RequestIdentity{ID: "request", Sent: s.now}, execution, queueOf("runs.k.1.refuse")
 		owner.settle(q)
 	}

@@ -37,12 +37,14 @@ func (l *Leader) Purge(ctx context.Context, req PurgeRequest) (int64, error) {
 	if err := validateAny(req.Instance, req.Identity); err != nil {
 		return 0, err
 	}
-	o, err := l.await(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	o, err := l.await(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*purgeCommand)(&req)})
 	return o.purged, err
 }
 
+type purgeCommand PurgeRequest
+
 // known answers a purge that was answered before.
-func (r *PurgeRequest) known(l *loop, q *request) (bool, error) {
+func (r *purgeCommand) known(l *loop, q *request) (bool, error) {
 	remembered, err := partition.ReadAnswer(&l.state, l.answers.addressOf(q), partition.ByMinute, q.identity.ID, q.identity.Sent)
 	if err != nil || remembered == nil {
 		return false, err
@@ -51,11 +53,11 @@ func (r *PurgeRequest) known(l *loop, q *request) (bool, error) {
 	return true, nil
 }
 
-func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
+func (r *purgeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		return r.purgeWithoutRecord(l, q, in)
 	}
-	if !r.IsChild(in.record.Parent) {
+	if !(*PurgeRequest)(r).IsChild(in.record.Parent) {
 		l.answers.concludePurge(q, 0, ErrNotFound)
 		return nil
 	}
@@ -162,7 +164,7 @@ func (an *answers) refuseUntil(a partition.Address, sent time.Time) error {
 // remembered if an earlier copy had been executed. It may leave out purges of older requests.
 func (an *answers) accepted(q *request, a partition.Address) (time.Time, error) {
 	first := later(an.now.Add(-an.cfg.Limits.AnswerWindow), an.restored.AnswersSince)
-	if _, ok := q.command.(*PurgeRequest); ok { // answers to purges are never purged
+	if _, ok := q.command.(*purgeCommand); ok { // answers to purges are never purged
 		return first, nil
 	}
 	if len(an.purged) > 0 {

@@ -87,7 +87,7 @@ func (q *query) handle(l *loop) error {
 		l.whenCommitted(func() { q.refuse(ErrNotFound) })
 		return nil
 	}
-	if err := q.Run.check(in.record.StartedAs()); err != nil {
+	if err := q.Run.Check(in.record.StartedAs()); err != nil {
 		l.whenCommitted(func() { q.refuse(err) })
 		return nil
 	}

@@ -63,7 +63,7 @@ func TestIgnoredReleaseIsRecorded(t *testing.T) {
 func TestStartWithATimeWaitsForItsBooking(t *testing.T) {
 	for _, answerTakes := range []time.Duration{0, time.Hour} {
 		s := newOwnerStepper(t)
-		start := &StartRequest{Instance: InstanceRef{history.DefaultTaskHub, "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}
+		start := &startCommand{StartRequest: StartRequest{Instance: InstanceRef{history.DefaultTaskHub, "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}}
 		q := &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
 		s.settle(q)
 		s.expect("answers before the owner's", len(q.done), 0)
@@ -94,7 +94,7 @@ func TestNewLeaderGrantsTheRest(t *testing.T) {
 	}
 	s.expect("grants of undeclared queues", s.grants(), uint64(0))
 	for q := range queues {
-		change := &ChangeQueueRequest{Hub: history.DefaultTaskHub, Change: history.QueueChange{Queue: fmt.Sprint("queue-", q), PerKey: new(0)}}
+		change := &changeQueueCommand{Hub: history.DefaultTaskHub, Change: history.QueueChange{Queue: fmt.Sprint("queue-", q), PerKey: new(0)}}
 		s.expect("error of a change", change.do(s.loop, &request{done: make(chan outcome, 1)}, nil), nil)
 		s.expect("error of a proposal", s.loop.propose(), nil)
 		s.log.commit(1)

@@ -38,7 +38,7 @@ func (l *Leader) ChangeQueue(ctx context.Context, req ChangeQueueRequest) (histo
 	if err := partition.ValidateQueueChange(req.Change); err != nil {
 		return history.QueueState{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if _, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: &req}); err != nil {
+	if _, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: (*changeQueueCommand)(&req)}); err != nil {
 		return history.QueueState{}, err
 	}
 	d, err := l.readQueue(QueueRequest{req.Hub, history.QueueQuery{Queue: req.Change.Queue, Max: 1}})
@@ -48,7 +48,9 @@ func (l *Leader) ChangeQueue(ctx context.Context, req ChangeQueueRequest) (histo
 	return d.QueueState, err
 }
 
-func (r *ChangeQueueRequest) do(l *loop, q *request, _ *loadedInstance) error {
+type changeQueueCommand ChangeQueueRequest
+
+func (r *changeQueueCommand) do(l *loop, q *request, _ *loadedInstance) error {
 	a := l.queueOwners.address(r.Hub, r.Change.Queue)
 	effects, err := partition.ChangeQueue(&l.state, a, r.Change, l.now)
 	switch {

@@ -25,11 +25,11 @@ type RaiseRequest struct {
 // Raise sends an external event. It returns when the event is committed. Errors: [ErrNotFound],
 // [ErrFull], [ErrInvalid] if it is encrypted and for a worker, and those of all requests.
 func (l *Leader) Raise(ctx context.Context, req RaiseRequest) error {
-	_, err := l.raise(ctx, &req, nil)
+	_, err := l.raise(ctx, (*raiseCommand)(&req), nil)
 	return err
 }
 
-func (l *Leader) raise(ctx context.Context, req *RaiseRequest, or *orStart) (a StartAnswer, _ error) {
+func (l *Leader) raise(ctx context.Context, req *raiseCommand, or *orStart) (a StartAnswer, _ error) {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return a, err
 	}
@@ -45,8 +45,10 @@ func (l *Leader) raise(ctx context.Context, req *RaiseRequest, or *orStart) (a S
 
 var errEncryptedForWorker = fmt.Errorf("%w: the event is encrypted, but a worker runs the orchestration, and workers have no key; send it without the payload key", ErrInvalid)
 
+type raiseCommand RaiseRequest
+
 // ended returns the answer if the instance has ended before it took the event.
-func (r *RaiseRequest) ended() error {
+func (r *raiseCommand) ended() error {
 	if r.RefuseEnded {
 		return ErrEnded
 	}
@@ -55,7 +57,7 @@ func (r *RaiseRequest) ended() error {
 
 // do gives the event to the instance, or refuses it if too many events wait. The caller may send a
 // refused event again later, with the same identity.
-func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
+func (r *raiseCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
@@ -83,6 +85,6 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 	return l.instances.post(in, m)
 }
 
-func (r *RaiseRequest) body() history.Body {
+func (r *raiseCommand) body() history.Body {
 	return &history.EventRaised{Name: r.Name, Input: r.Data, Trace: r.Trace, Tags: r.Tags}
 }

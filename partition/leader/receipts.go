@@ -27,10 +27,10 @@ func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (Reques
 // knownByReceipt is [request.known] for a request with a receipt. A restore does not make it too old: the backup has
 // the receipts for exactly the effects that it has.
 func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
-	update, _ := q.command.(*UpdateRequest)
-	call, _ := q.command.(*CallRequest)
+	update, _ := q.command.(*updateCommand)
+	call, _ := q.command.(*callCommand)
 	switch q.command.(type) {
-	case *StartRequest, *RaiseRequest, *SignalRequest:
+	case *startCommand, *raiseCommand, *signalCommand:
 	default:
 		if (update != nil || call != nil) && partition.IsMessageRequest(q.identity.ID) {
 			break
@@ -87,7 +87,7 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 
 // retriesRun reports whether a later start with a message ID is to replace the run of its receipt, which has not completed.
 func (q *request) retriesRun(r *partition.Record, receipt *partition.Receipt) bool {
-	start, ok := q.command.(*StartRequest)
+	start, ok := q.command.(*startCommand)
 	return ok && partition.IsMessageRequest(q.identity.ID) && q.identity.Sent.After(receipt.Sent) && receipt.Code == codeOK &&
 		r != nil && r.StartedAs() == receipt.Execution && r.Status.Ended() && r.Status != history.Completed && start.Reuse[r.Status] == Replace
 }
@@ -112,7 +112,7 @@ func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.
 func (an *answers) remember(q *request, answer partition.Answer) {
 	if q.identity.Receipt {
 		receipt := partition.Receipt{Sent: q.identity.Sent, Answer: answer}
-		if r, ok := q.command.(*RaiseRequest); ok && partition.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
+		if r, ok := q.command.(*raiseCommand); ok && partition.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
 			receipt.Sum = partition.EventSum(an.cfg.secret(), an.addressOf(q), answer.Execution, r.Name, r.Data)
 		}
 		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, receipt)

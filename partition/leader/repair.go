@@ -37,7 +37,7 @@ type ResolveRequest struct {
 // [ErrNotFound], an [ErrStale] that says what the activity does if it is not in a back-off, and
 // those of all requests.
 func (l *Leader) RetryNow(ctx context.Context, req RetryNowRequest) error {
-	return l.repair(ctx, req.Activity, req.Identity, &req)
+	return l.repair(ctx, req.Activity, req.Identity, (*retryNowCommand)(&req))
 }
 
 // Resolve ends a pending activity by hand. It returns when that is committed. Errors: [ErrNotFound],
@@ -46,12 +46,12 @@ func (l *Leader) Resolve(ctx context.Context, req ResolveRequest) error {
 	if err := validateOutcome(req.Result, req.Failure); err != nil {
 		return err
 	}
-	return l.repair(ctx, req.Activity, req.Identity, &req)
+	return l.repair(ctx, req.Activity, req.Identity, (*resolveCommand)(&req))
 }
 
 func (l *Leader) repair(ctx context.Context, of PendingActivity, who RequestIdentity, c command) error {
 	validate, stale := validateTarget, notPending
-	if _, resolves := c.(*ResolveRequest); resolves && of.Instance.ID.IsEntity() && of.TaskID == history.NoID {
+	if _, resolves := c.(*resolveCommand); resolves && of.Instance.ID.IsEntity() && of.TaskID == history.NoID {
 		validate, stale = validateEntity, notHeld
 	}
 	if err := validate(of.Instance, who); err != nil {
@@ -73,7 +73,9 @@ func (e *busyActivity) Is(target error) bool { return target == ErrStale }
 
 var notPending = &busyActivity{"it is not pending: it has ended, or the current execution has no activity with this number"}
 
-func (r *RetryNowRequest) do(l *loop, q *request, in *loadedInstance) error {
+type retryNowCommand RetryNowRequest
+
+func (r *retryNowCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.pendingActivity(l, in, r.Activity.TaskID)
 	if a == nil {
 		return err
@@ -117,7 +119,9 @@ func refuseRetry(rec *partition.Record, a *partition.Activity, runs, due bool) e
 	return &busyActivity{fmt.Sprintf("%q is not in a back-off: attempt %d %s", a.Name, a.Attempt, doing)}
 }
 
-func (r *ResolveRequest) do(l *loop, q *request, in *loadedInstance) error {
+type resolveCommand ResolveRequest
+
+func (r *resolveCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.entity != nil {
 		return r.resolveOperation(l, q, in)
 	}

@@ -22,8 +22,8 @@ func (r InstanceRef) String() string { return string(r.Hub) + "/" + string(r.ID)
 // another start has replaced the instance. The zero value is whatever instance has the ID.
 type Run history.ExecutionID
 
-// check returns [ErrReplaced] if the instance was started as another execution.
-func (r Run) check(startedAs history.ExecutionID) error {
+// Check returns [ErrReplaced] if the instance was started as another execution.
+func (r Run) Check(startedAs history.ExecutionID) error {
 	if r == "" || r == Run(startedAs) {
 		return nil
 	}
@@ -63,7 +63,8 @@ type request struct {
 	heldUntil time.Duration
 }
 
-// command is what a request wants from its instance.
+// command is what a request wants from its instance. Most are a request of package api under a type of their own,
+// such as [cancelCommand].
 type command interface {
 	// do carries out the request q. It runs on the loop. The caller must get its answer only when
 	// everything is committed that the answer rests on. An error ends the leadership.
@@ -93,7 +94,7 @@ func (l *Leader) await(ctx context.Context, q *request) (outcome, error) {
 	defer l.loop.cfg.Memory.Replays.Give(taken)
 	q.done = make(chan outcome, 1)
 	var in input = q
-	if _, ok := q.command.(*PurgeRequest); ok && q.identity.ByActivity { // as those of jobs are
+	if _, ok := q.command.(*purgeCommand); ok && q.identity.ByActivity { // as those of jobs are
 		in = bulkPurge{q}
 	}
 	o, err := askLoop(ctx, l, in, q.done)
@@ -123,17 +124,17 @@ func (q *request) handle(l *loop) error {
 			return err
 		}
 	}
-	if update, ok := q.command.(*UpdateRequest); ok {
+	if update, ok := q.command.(*updateCommand); ok {
 		if known, err := update.known(l, q, in); err != nil || known {
 			return err
 		}
 	}
-	if call, ok := q.command.(*CallRequest); ok {
+	if call, ok := q.command.(*callCommand); ok {
 		if known, err := call.known(l, q, in); err != nil || known {
 			return err
 		}
 	}
-	if purge, ok := q.command.(*PurgeRequest); ok {
+	if purge, ok := q.command.(*purgeCommand); ok {
 		if known, err := purge.known(l, q); err != nil || known {
 			return err
 		}
@@ -144,7 +145,7 @@ func (q *request) handle(l *loop) error {
 		}
 	}
 	if in.record != nil {
-		if err := q.run.check(in.record.StartedAs()); err != nil {
+		if err := q.run.Check(in.record.StartedAs()); err != nil {
 			l.answer(q, StartAnswer{}, err)
 			return nil
 		}
@@ -187,7 +188,7 @@ func (q *request) known(l *loop, in *loadedInstance) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	start, isStart := q.command.(*StartRequest)
+	start, isStart := q.command.(*startCommand)
 	switch sent := q.identity.Sent; {
 	case remembered != nil:
 		l.answer(q, StartAnswer{Execution: remembered.Execution, Started: remembered.Started}, errorOf(remembered.Code))

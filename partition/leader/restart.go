@@ -38,7 +38,7 @@ func (l *Leader) Origin(ctx context.Context, req OriginRequest) (StartRequest, e
 				if started.ForkOf != "" {
 					created = e.Time
 				}
-				again.restart(rec, started, created)
+				copyStart(&again, rec, started, created)
 				return nil
 			}
 		}
@@ -47,8 +47,8 @@ func (l *Leader) Origin(ctx context.Context, req OriginRequest) (StartRequest, e
 	return again, err
 }
 
-// restart sets what the start has in common with an earlier one, which was made at the given time.
-func (r *StartRequest) restart(rec *partition.Record, started *history.ExecutionStarted, created time.Time) {
+// copyStart sets what the start has in common with an earlier one, which was made at the given time.
+func copyStart(r *StartRequest, rec *partition.Record, started *history.ExecutionStarted, created time.Time) {
 	r.Name, r.Version, r.Input, r.Tags = started.Name, started.Version, started.Input, started.Tags
 	r.Replaces, r.Queue = Run(rec.StartedAs()), rec.Place.Queue()
 	if !started.Deadline.IsZero() {
@@ -57,7 +57,7 @@ func (r *StartRequest) restart(rec *partition.Record, started *history.Execution
 }
 
 // noteRestart tells a new run which ones came before it, if the start is a restart.
-func (r *StartRequest) noteRestart(in *loadedInstance) {
+func (r *startCommand) noteRestart(in *loadedInstance) {
 	if old := in.replaced; old != nil && r.Replaces != "" {
 		in.record.Restarts = history.RestartedRun{First: old.StartedAs(), Last: old.Execution, Created: old.Created}.After(old.Restarts)
 		in.record.InheritChecks(old)

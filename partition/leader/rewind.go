@@ -35,8 +35,8 @@ type RewindFindings struct {
 	Scheduled bool `msgpack:",omitempty"`
 }
 
-// about returns the findings, unless the instance has run since.
-func (f *RewindFindings) about(rec *partition.Record) RewindFindings {
+// findingsAbout returns the findings, unless the instance has run since.
+func findingsAbout(f *RewindFindings, rec *partition.Record) RewindFindings {
 	if f == nil || f.Execution != rec.Execution {
 		return RewindFindings{}
 	}
@@ -49,10 +49,12 @@ func (l *Leader) Rewind(ctx context.Context, req RewindRequest) error {
 	if err := cmp.Or(req.Undone.Validate(), req.Guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*rewindCommand)(&req)})
 }
 
-func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
+type rewindCommand RewindRequest
+
+func (r *rewindCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
@@ -63,7 +65,7 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answer(q, StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", ErrNotRewindable, in.record.ShownStatus()))
 		return nil
 	}
-	found := r.Found.about(in.record)
+	found := findingsAbout(r.Found, in.record)
 	if found.Refusal != "" {
 		l.answer(q, StartAnswer{}, fmt.Errorf("%w: %s", ErrNotRewindable, found.Refusal))
 		return nil

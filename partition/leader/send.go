@@ -34,25 +34,25 @@ func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err e
 	if err := validateStart(&start); err != nil {
 		return a, err
 	}
-	start.digestInput(&l.loop.cfg)
+	digestInput(&start, &l.loop.cfg)
 	for status, action := range start.Reuse {
 		if action == Replace && !status.Ended() {
 			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", ErrInvalid)
 		}
 	}
 	if req.Update {
-		update := &UpdateRequest{Instance: start.Instance, Name: req.Name, Input: req.Data, Tags: req.Tags, Identity: start.Identity}
-		return l.update(ctx, update, &orStart{start: start, message: update})
+		update := &updateCommand{Instance: start.Instance, Name: req.Name, Input: req.Data, Tags: req.Tags, Identity: start.Identity}
+		return l.update(ctx, update, &orStart{start: startCommand{StartRequest: start}, message: update})
 	}
-	raise := &RaiseRequest{Instance: start.Instance, Name: req.Name, Data: req.Data, Tags: req.Tags, Trace: start.Trace, Identity: start.Identity, RefuseEnded: true}
-	a.Run, err = l.raise(ctx, raise, &orStart{start: start, message: raise})
+	raise := &raiseCommand{Instance: start.Instance, Name: req.Name, Data: req.Data, Tags: req.Tags, Trace: start.Trace, Identity: start.Identity, RefuseEnded: true}
+	a.Run, err = l.raise(ctx, raise, &orStart{start: startCommand{StartRequest: start}, message: raise})
 	return a, err
 }
 
 // orStart is the part of a request that starts a run for its message. The command of the request is the message, except
 // while the start is carried out or waits for its queue.
 type orStart struct {
-	start   StartRequest
+	start   startCommand
 	message interface {
 		command
 		body() history.Body
@@ -69,7 +69,7 @@ func (o *orStart) do(l *loop, q *request, in *loadedInstance, last command) erro
 		l.answers.conclude(q, StartAnswer{}, ErrExists)
 		return l.instances.noteLate(in, q)
 	}
-	if asked, ok := last.(*StartRequest); ok {
+	if asked, ok := last.(*startCommand); ok {
 		start = *asked // with the answer of its queue
 	}
 	q.command = &start

@@ -31,7 +31,7 @@ func (l *Leader) Signal(ctx context.Context, req SignalRequest) error {
 		return err
 	}
 	req.Trace = req.Trace.Clean()
-	_, err := l.call(ctx, &request{instance: req.Entity, identity: req.Identity, command: &req})
+	_, err := l.call(ctx, &request{instance: req.Entity, identity: req.Identity, command: (*signalCommand)(&req)})
 	return err
 }
 
@@ -49,7 +49,9 @@ func validateOperation(entity InstanceRef, id RequestIdentity, operation string,
 	return nil
 }
 
-func (r *SignalRequest) do(l *loop, q *request, in *loadedInstance) error {
+type signalCommand SignalRequest
+
+func (r *signalCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if r.OnlyRepeat { // a repeated request was answered before it came here
 		q.done <- outcome{err: ErrNotFound}
 		return nil

@@ -66,9 +66,9 @@ func (b *base) whileSpace(due func() time.Duration) func() time.Duration {
 func (s space) refuse(command command, exists bool) error {
 	creates := false
 	switch command.(type) {
-	case *StartRequest, *ForkRequest, *SignalRequest, *CallRequest:
+	case *startCommand, *forkCommand, *signalCommand, *callCommand:
 		creates = !exists
-	case *RaiseRequest, *UpdateRequest:
+	case *raiseCommand, *updateCommand:
 		if !exists {
 			return nil // it fails for that reason
 		}

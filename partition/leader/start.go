@@ -45,8 +45,6 @@ type StartRequest struct {
 	// InputDigest is set by a client whose codec may encode equal values differently. With SameOrchestrator, a start that
 	// would use a run with another input fails with [ErrOtherInput].
 	InputDigest history.InputDigest `msgpack:",omitempty"`
-
-	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
 
 // StartAnswer says with which execution the instance was started: the [Run].
@@ -84,12 +82,17 @@ func (l *Leader) Start(ctx context.Context, req StartRequest) (StartAnswer, erro
 		return StartAnswer{}, err
 	}
 	req.Trace = req.Trace.Clean()
-	req.digestInput(&l.loop.cfg)
-	return l.call(ctx, &request{instance: req.Instance, run: req.Replaces, identity: req.Identity, command: &req})
+	digestInput(&req, &l.loop.cfg)
+	return l.call(ctx, &request{instance: req.Instance, run: req.Replaces, identity: req.Identity, command: &startCommand{StartRequest: req}})
+}
+
+type startCommand struct {
+	StartRequest
+	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }
 
 // do starts the instance, or answers with the existing one as the reuse policy says.
-func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
+func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record != nil && in.record.IsExecution(r.Execution) { // this request has started it
 		l.answers.conclude(q, StartAnswer{r.Execution, true}, nil)
 		return nil
@@ -171,7 +174,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 }
 
 // started returns the first event of the run, without its deadline.
-func (r *StartRequest) started() *history.ExecutionStarted {
+func (r *startCommand) started() *history.ExecutionStarted {
 	return &history.ExecutionStarted{
 		Name: r.Name, Version: r.Version, Input: r.Input, ExecutionID: r.Execution,
 		ScheduledStart: r.ScheduledStart, Trace: r.Trace, Tags: r.Tags, Queue: r.Queue,

@@ -85,8 +85,9 @@ type Instance struct {
 	Queue *history.QueueEntry `msgpack:",omitempty"`
 	// Workers names connected workers that can continue it. The node that answers the client adds them.
 	Workers []string `msgpack:"-"`
-
-	begun bool // its code has run; unlike the status, this is known of a suspended instance, too
+	// Begun is set if its code has run. Unlike the status, it tells that of a suspended instance, too. Only the leader
+	// knows it.
+	Begun bool `msgpack:"-" json:"-"`
 }
 
 // Status reads an instance. The answer is linearizable.
@@ -113,7 +114,7 @@ func (l *Leader) Status(ctx context.Context, req StatusRequest) (Instance, error
 // status reads an instance from the applied state.
 func (rd *readers) status(req StatusRequest) (Instance, error) {
 	return rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
-		if err := req.Run.check(rec.StartedAs()); err != nil {
+		if err := req.Run.Check(rec.StartedAs()); err != nil {
 			return err
 		}
 		return addPayloads(s, addr, rec, req.Payloads, in)
@@ -200,7 +201,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
-		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, begun: rec.Status != history.Pending,
+		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,
 		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
 	}
 }
@@ -261,13 +262,13 @@ func addOutcome(s partition.Reader, addr partition.Address, rec *partition.Recor
 			return err
 		}
 	}
-	in.setOutcome(last, wanted)
+	setOutcome(in, last, wanted)
 	return nil
 }
 
 // setOutcome adds the failure, and the output if that is wanted, from the events of the last
 // episode.
-func (in *Instance) setOutcome(last []history.Event, output bool) {
+func setOutcome(in *Instance, last []history.Event, output bool) {
 	if len(last) == 0 {
 		return
 	}

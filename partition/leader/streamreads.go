@@ -99,7 +99,7 @@ func (rd *readers) readPage(addr partition.Address, req StreamRequest) (page Str
 		p, err := partition.ReadStream(s, addr, req.Stream, req.After, req.FinalOnly)
 		// The run of a child changes when its parent is rewound. So for a child, a cursor that fits is proof enough.
 		if rec.Parent == nil || req.After == "" || errors.Is(err, ErrCursor) {
-			err = cmp.Or(req.Run.check(rec.StartedAs()), err)
+			err = cmp.Or(req.Run.Check(rec.StartedAs()), err)
 		}
 		if err == nil {
 			page = StreamPage{Items: p.Items, Next: p.Next, More: p.More, Ended: rec.Status.Ended() && !p.More, Epoch: rd.epoch, Run: Run(rec.StartedAs())}
@@ -119,7 +119,7 @@ func (rd *readers) readRun(addr partition.Address, run Run, fn func(partition.Re
 		if rec == nil {
 			return ErrNotFound
 		}
-		if err := run.check(rec.StartedAs()); err != nil {
+		if err := run.Check(rec.StartedAs()); err != nil {
 			return err
 		}
 		return fn(s, rec)

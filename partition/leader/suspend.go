@@ -40,7 +40,7 @@ func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
 	patience, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for {
-		q := &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req, sparesLocal: patience.Err() == nil}
+		q := &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*suspendCommand)(&req), sparesLocal: patience.Err() == nil}
 		if err := l.steer(ctx, req.Reason, q); !errors.Is(err, errLocalRuns) {
 			return err
 		}
@@ -53,7 +53,7 @@ var errLocalRuns = errors.New("a local activity runs")
 
 // Resume resumes an instance. Errors: [ErrSuspendedAbove], and as for [Leader.Suspend].
 func (l *Leader) Resume(ctx context.Context, req ResumeRequest) error {
-	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*resumeCommand)(&req)})
 }
 
 // steer executes a request that has nothing but a reason to check.
@@ -68,7 +68,9 @@ func (l *Leader) steer(ctx context.Context, reason string, q *request) error {
 	return err
 }
 
-func (r *SuspendRequest) do(l *loop, q *request, in *loadedInstance) error {
+type suspendCommand SuspendRequest
+
+func (r *suspendCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
@@ -95,7 +97,9 @@ func (r *SuspendRequest) do(l *loop, q *request, in *loadedInstance) error {
 	return nil
 }
 
-func (r *ResumeRequest) do(l *loop, q *request, in *loadedInstance) error {
+type resumeCommand ResumeRequest
+
+func (r *resumeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil

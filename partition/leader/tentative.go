@@ -37,7 +37,7 @@ const (
 )
 
 // ask lets a start wait for the answer of its queue.
-func (ts *tentativeStarts) ask(l *loop, q *request, r *StartRequest, in *loadedInstance) error {
+func (ts *tentativeStarts) ask(l *loop, q *request, r *startCommand, in *loadedInstance) error {
 	t, lane := ts.waiting[in.ref], l.lanes.laneToOwner(in.ref.Hub, r.Queue.Queue)
 	if t != nil {
 		lane = t.lane
@@ -78,7 +78,7 @@ func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) erro
 	ts.bytes -= t.bytes
 	ts.byLane[t.lane] -= t.bytes
 	for i, q := range t.requests {
-		r := q.command.(*StartRequest)
+		r := q.command.(*startCommand)
 		if i == 0 || m.Op == history.QueueRefuse && !r.ScheduledStart.After(t.loop.now) && r.Queue.Queue == t.queue.Queue && r.Queue.Key == t.queue.Key && r.Queue.Limits == nil == (t.queue.Limits == nil) {
 			answered := *r // the answer is only for this leader, also if the request is sent again
 			answered.answer, q.command = m, &answered
@@ -92,7 +92,7 @@ func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) erro
 
 // admit reports whether a start into a queue can create its instance now. If not, it answers the request, or lets it
 // wait.
-func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, error) {
+func (r *startCommand) admit(l *loop, q *request, in *loadedInstance) (bool, error) {
 	switch {
 	case r.answer != nil && r.answer.Op == history.QueueRefuse:
 		l.answers.conclude(q, StartAnswer{}, refusalOf(r.answer.Failure))
@@ -110,7 +110,7 @@ func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, err
 
 // replacesQueued reports whether the start replaces a run that its key counts. It adds no run, so it is not refused.
 // It must displace nobody before the other one is released.
-func (r *StartRequest) replacesQueued(in *loadedInstance) bool {
+func (r *startCommand) replacesQueued(in *loadedInstance) bool {
 	if r.Queue == nil || in.record == nil {
 		return false
 	}
@@ -120,7 +120,7 @@ func (r *StartRequest) replacesQueued(in *loadedInstance) bool {
 
 // ticketRun names a start for the owner. The repetitions of a request have different execution IDs, and the same name.
 // So after a failover, a repetition takes over the ticket of the first try, and is not refused because of it.
-func ticketRun(q *request, r *StartRequest) history.ExecutionID {
+func ticketRun(q *request, r *startCommand) history.ExecutionID {
 	if q.identity.ID == "" {
 		return r.Execution
 	}

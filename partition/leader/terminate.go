@@ -31,11 +31,13 @@ func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) (Run, erro
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
 		return "", err
 	}
-	a, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	a, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: (*terminateCommand)(&req)})
 	return Run(a.Execution), err
 }
 
-func (r *TerminateRequest) do(l *loop, q *request, in *loadedInstance) error {
+type terminateCommand TerminateRequest
+
+func (r *terminateCommand) do(l *loop, q *request, in *loadedInstance) error {
 	var refusal error
 	var ended StartAnswer
 	if r.Recurse && in.record != nil {

@@ -18,7 +18,7 @@ func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*me
 }
 
 // dismissOfRun forgets the steps that a person has checked, or the unread events.
-func (r *DismissRequest) dismissOfRun(l *loop, q *request, in *loadedInstance) error {
+func (d *dismissal) dismissOfRun(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil || in.entity != nil {
 		l.answer(q, StartAnswer{}, ErrNotFound)
 		return nil
@@ -33,10 +33,10 @@ func (r *DismissRequest) dismissOfRun(l *loop, q *request, in *loadedInstance) e
 		keep = l.cfg.Hub(in.ref.Hub).KeepExecutions
 	}
 	var err error
-	if r.Unread {
-		err = partition.DismissUnread(&l.state, in.addr, in.record, r.Until)
+	if d.Unread {
+		err = partition.DismissUnread(&l.state, in.addr, in.record, d.Until)
 	} else {
-		err = partition.DismissChecks(&l.state, in.addr, in.record, r.Until, keep)
+		err = partition.DismissChecks(&l.state, in.addr, in.record, d.Until, keep)
 	}
 	if err != nil {
 		return err

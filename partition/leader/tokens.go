@@ -35,7 +35,7 @@ func (l *Leader) CompleteByToken(ctx context.Context, req CompleteRequest) error
 	if err := validateOutcome(req.Result, req.Failure); err != nil {
 		return err
 	}
-	_, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: &req})
+	_, err := l.call(ctx, &request{instance: ref, identity: req.Identity, command: (*completeCommand)(&req)})
 	return err
 }
 
@@ -49,7 +49,7 @@ func (l *Leader) HeartbeatByToken(ctx context.Context, req HeartbeatRequest) err
 	if len(req.Progress) > history.MaxProgressBytes {
 		return fmt.Errorf("%w: progress of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Progress), history.MaxProgressBytes)
 	}
-	_, err := l.call(ctx, &request{instance: ref, command: &req, identity: RequestIdentity{ByActivity: true}})
+	_, err := l.call(ctx, &request{instance: ref, command: (*heartbeatCommand)(&req), identity: RequestIdentity{ByActivity: true}})
 	return err
 }
 
@@ -72,7 +72,9 @@ func (ac *activities) expectCompletionByToken(a *attempt, r *result) error {
 	return nil
 }
 
-func (r *CompleteRequest) do(l *loop, q *request, in *loadedInstance) error {
+type completeCommand CompleteRequest
+
+func (r *completeCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.attempt(l, in, r.Token)
 	if a == nil {
 		return err
@@ -94,7 +96,9 @@ func (r *CompleteRequest) do(l *loop, q *request, in *loadedInstance) error {
 	return l.activities.finish(a, l.answers.newMessage(q, &history.TaskFailed{TaskID: a.id.TaskID, Failure: f}))
 }
 
-func (r *HeartbeatRequest) do(l *loop, q *request, in *loadedInstance) error {
+type heartbeatCommand HeartbeatRequest
+
+func (r *heartbeatCommand) do(l *loop, q *request, in *loadedInstance) error {
 	a, err := q.attempt(l, in, r.Token)
 	if a == nil {
 		return err

@@ -23,19 +23,19 @@ type WriteRequest struct {
 	Items []history.Payload
 }
 
-func (r *WriteRequest) written() history.Written {
+func writtenBy(r WriteRequest) history.Written {
 	return history.Written{Streams: []history.StreamWrite{{Stream: r.Stream, First: r.Index, Items: r.Items}}}
 }
 
-// Validate returns [ErrInvalid] or [ErrTooLarge] if no leader would take the request.
-func (r *WriteRequest) Validate() error {
+// ValidateWrite returns [ErrInvalid] or [ErrTooLarge] if no leader would take the request.
+func ValidateWrite(r WriteRequest) error {
 	if err := history.ValidateStreamName(r.Stream); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if r.Index < 0 {
 		return fmt.Errorf("%w: the index %d is negative", ErrInvalid, r.Index)
 	}
-	if err := partition.ValidateWritten(r.written()); err != nil {
+	if err := partition.ValidateWritten(writtenBy(r)); err != nil {
 		return fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}
 	return validateTarget(InstanceRef{r.Token.Hub, r.Token.Instance}, RequestIdentity{})
@@ -47,14 +47,14 @@ const writeTries, writePause = 50, 100 * time.Millisecond
 // WriteByToken returns when the items are committed. Errors: [ErrStale] if the attempt is no longer needed,
 // [ErrIndex], [ErrTooLarge] if a limit of streams is exceeded, and those of all requests.
 func (l *Leader) WriteByToken(ctx context.Context, req WriteRequest) error {
-	if err := req.Validate(); err != nil {
+	if err := ValidateWrite(req); err != nil {
 		return err
 	}
 	t := req.Token
 	id := AttemptID{Partition: l.loop.cfg.Partition, Hub: t.Hub, Instance: t.Instance, Execution: t.Execution, TaskID: t.TaskID, Fence: t.Fence}
 	for range writeTries {
 		answered := make(chan error, 1)
-		b := &writeBatch{all: []Writes{{Attempt: id, Written: req.written()}}, byToken: true}
+		b := &writeBatch{all: []Writes{{Attempt: id, Written: writtenBy(req)}}, byToken: true}
 		l.pushWrites(b, func(verdicts []WriteVerdict, err error) {
 			if err == nil {
 				err = b.errorOf(verdicts[0])

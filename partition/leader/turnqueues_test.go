@@ -144,7 +144,7 @@ func TestRoundEndsIfARationBeginsThatIsUsedUp(t *testing.T) {
 	}
 	neighbour := s.start("n", "sleep:1h")
 	neighbour.instance.Hub = "other"
-	neighbour.command.(*StartRequest).Instance = neighbour.instance
+	neighbour.command.(*startCommand).Instance = neighbour.instance
 	settle(neighbour)
 	settle(s.start("a", "sleep:1h"))
 	s.now = s.now.Add(2 * sharedFor)

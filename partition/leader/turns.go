@@ -41,7 +41,7 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 	if pending && in.record.Status != history.Pending || fx.Ended {
 		n := &notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs(), custom: in.record.CustomStatus != 0}
 		n.began, n.ran = pending && !t.ByServer, !pending || !t.ByServer
-		n.state.setOutcome(t.Episode.Decided, true)
+		setOutcome(&n.state, t.Episode.Decided, true)
 		ep.state.open.notices = append(ep.state.open.notices, n)
 	}
 	if fx.Ended {

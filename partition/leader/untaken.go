@@ -117,7 +117,7 @@ func (is *instances) countUntaken(in *loadedInstance) error {
 // noteLate is called for a request whose instance has ended. An event whose sender gets no error is dropped. The status
 // shows one from an outbox, because the transaction has committed before.
 func (is *instances) noteLate(in *loadedInstance, q *request) error {
-	r, ok := q.command.(*RaiseRequest)
+	r, ok := q.command.(*raiseCommand)
 	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) {
 		return nil
 	}

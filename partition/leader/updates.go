@@ -34,11 +34,11 @@ type UpdateReply struct {
 // as it remembers answers: the same request again gets the same reply. If ctx is done first,
 // the update goes on. Errors: [ErrNotFound], [ErrFull], and those of all requests.
 func (l *Leader) Update(ctx context.Context, req UpdateRequest) (UpdateReply, error) {
-	a, err := l.update(ctx, &req, nil)
+	a, err := l.update(ctx, (*updateCommand)(&req), nil)
 	return a.Reply, err
 }
 
-func (l *Leader) update(ctx context.Context, req *UpdateRequest, or *orStart) (a SendAnswer, _ error) {
+func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a SendAnswer, _ error) {
 	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
 		return a, err
 	}
@@ -58,7 +58,7 @@ func (l *Leader) update(ctx context.Context, req *UpdateRequest, or *orStart) (a
 	}
 }
 
-func (l *Leader) awaitReply(ctx context.Context, req *UpdateRequest, or *orStart) (a SendAnswer, _ error) {
+func (l *Leader) awaitReply(ctx context.Context, req *updateCommand, or *orStart) (a SendAnswer, _ error) {
 	w := &replyWaiter{ref: req.Instance, request: req.Identity.ID, name: req.Name, told: make(chan UpdateReply, 1)}
 	if err := l.loop.readers.replies.add(w); err != nil {
 		return a, err
@@ -77,8 +77,10 @@ func (l *Leader) awaitReply(ctx context.Context, req *UpdateRequest, or *orStart
 	return a, err
 }
 
+type updateCommand UpdateRequest
+
 // known answers an update that came before. It returns false for a new one.
-func (r *UpdateRequest) known(l *loop, q *request, in *loadedInstance) (bool, error) {
+func (r *updateCommand) known(l *loop, q *request, in *loadedInstance) (bool, error) {
 	u, err := partition.ReadUpdate(&l.state, in.addr, q.identity.ID, q.identity.Sent)
 	if err != nil || u == nil {
 		return false, err
@@ -88,7 +90,7 @@ func (r *UpdateRequest) known(l *loop, q *request, in *loadedInstance) (bool, er
 }
 
 // answerAgain answers an update with what is remembered of it.
-func (r *UpdateRequest) answerAgain(l *loop, q *request, in *loadedInstance, u *partition.Update) {
+func (r *updateCommand) answerAgain(l *loop, q *request, in *loadedInstance, u *partition.Update) {
 	l.readers.replies.setRun(q.waiter, u.FirstExecution)
 	switch {
 	case u.Done:
@@ -102,7 +104,7 @@ func (r *UpdateRequest) answerAgain(l *loop, q *request, in *loadedInstance, u *
 }
 
 // do gives an update to an instance. The orchestrator decides whether it accepts the update.
-func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
+func (r *updateCommand) do(l *loop, q *request, in *loadedInstance) error {
 	switch {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
@@ -124,7 +126,7 @@ func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
 	return l.instances.post(in, m)
 }
 
-func (r *UpdateRequest) body() history.Body {
+func (r *updateCommand) body() history.Body {
 	return &history.UpdateRequested{Request: r.Identity.ID, Sent: r.Identity.Sent, Name: r.Name, Input: r.Input, Tags: r.Tags}
 }
 
@@ -171,7 +173,7 @@ func (b *base) tookOver() time.Time {
 
 // concludeUpdate answers an update for an instance that has ended, and remembers the reply. rec is
 // nil if the update was dropped with other messages. lost is set if a lost turn may have had it.
-func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.Record, lost bool) {
+func (an *answers) concludeUpdate(q *request, r *updateCommand, rec *partition.Record, lost bool) {
 	delete(an.pending, q.key())
 	reply := lateReply(r.Name)
 	var first history.ExecutionID

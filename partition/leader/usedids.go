@@ -49,7 +49,7 @@ func (is *instances) createSeeded(in *loadedInstance, started *history.Execution
 }
 
 // digestInput gives a start with a chosen ID its digest, unless its client has. It runs outside the loop.
-func (r *StartRequest) digestInput(cfg *Config) {
+func digestInput(r *StartRequest, cfg *Config) {
 	switch {
 	case r.RandomID || len(cfg.secret()) == 0:
 		r.InputDigest = nil
@@ -61,7 +61,7 @@ func (r *StartRequest) digestInput(cfg *Config) {
 }
 
 // refusal returns why a start cannot have its ID, whatever the reuse policy does with a run that exists.
-func (r *StartRequest) refusal(l *loop, q *request, in *loadedInstance, old *partition.Record) (refusal, err error) {
+func (r *startCommand) refusal(l *loop, q *request, in *loadedInstance, old *partition.Record) (refusal, err error) {
 	action := r.Reuse[old.ShownStatus()]
 	if r.SameOrchestrator && !old.IsRunOf(r.Name) {
 		return fmt.Errorf("%w: %q, not %q; choose another ID", ErrOtherOrchestrator, old.Name, r.Name), nil

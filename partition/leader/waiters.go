@@ -149,11 +149,11 @@ type waiter struct {
 
 // matches reports whether w waits for the instance that was started as the given execution.
 func (w *waiter) matches(started history.ExecutionID) bool {
-	return w.run.check(started) == nil
+	return w.run.Check(started) == nil
 }
 
 func (w *waiter) satisfied(in Instance) bool {
-	return in.Status.Ended() || !w.untilEnd && (in.begun || w.orSuspended && in.Status == history.Suspended)
+	return in.Status.Ended() || !w.untilEnd && (in.Begun || w.orSuspended && in.Status == history.Suspended)
 }
 
 // add adds a waiter. The caller must then check the present status: the waiter is told only of

@@ -182,7 +182,7 @@ func (w *watched) get(l *loop, req WatchRequest, afresh bool) (WatchAnswer, <-ch
 		}
 	}
 	if w.err == nil {
-		if err := req.Run.check(w.run); err != nil {
+		if err := req.Run.Check(w.run); err != nil {
 			return WatchAnswer{}, changed, err
 		}
 	}
@@ -194,7 +194,7 @@ func (w *watched) get(l *loop, req WatchRequest, afresh bool) (WatchAnswer, <-ch
 func (rd *readers) readWatched(ref InstanceRef) (in Instance, startedAs history.ExecutionID, err error) {
 	in, err = rd.readInstance(ref, func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
 		startedAs = rec.StartedAs()
-		in.hideNodes()
+		hideNodes(in)
 		if err := addCustomStatus(s, addr, rec, in); err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func (rd *readers) readWatched(ref InstanceRef) (in Instance, startedAs history.
 
 // hideNodes removes from the causes what changes without an entry, and so without telling watchers:
 // whether a node runs an activity.
-func (in *Instance) hideNodes() {
+func hideNodes(in *Instance) {
 	for i := range in.Causes {
 		switch c := &in.Causes[i]; c.State {
 		case history.ActivityRunning, history.ActivityQueued, history.ActivityLimited, history.ActivityHubLimited, history.ActivityBacksOff,

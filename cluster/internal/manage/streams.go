@@ -31,7 +31,7 @@ func (rs *Runs) Streams(ctx context.Context, req leader.StreamsRequest) ([]histo
 // WriteActivityStream adds items of an attempt to a stream, and counts as its heartbeat. It returns when they are
 // committed. Errors: those of [leader.Leader.WriteByToken], [rpc.ErrUnavailable].
 func (rs *Runs) WriteActivityStream(ctx context.Context, req leader.WriteRequest) error {
-	if err := req.Validate(); err != nil {
+	if err := leader.ValidateWrite(req); err != nil {
 		return err
 	}
 	defer rs.pool.KeepAlive(req.Token)()
