@@ -1,8 +1,11 @@
 package history
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -28,3 +31,19 @@ func ValidateMessageID(id string) error {
 	}
 	return nil
 }
+
+const (
+	// messageMark begins the request ID of a message with an ID. Those of other requests are ASCII.
+	messageMark = "§"
+	// messageHashBytes is how much of a hash follows the mark. These IDs are stored.
+	messageHashBytes = 16
+)
+
+// MessageRequest returns the request ID that all copies of a message with an ID have.
+func MessageRequest(kind Kind, name, id string) string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s", kind, len(name), name, id))
+	return messageMark + hex.EncodeToString(hash[:messageHashBytes])
+}
+
+// IsMessageRequest reports whether [MessageRequest] has made a request ID.
+func IsMessageRequest(request string) bool { return strings.HasPrefix(request, messageMark) }

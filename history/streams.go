@@ -1,5 +1,7 @@
 package history
 
+import "errors"
+
 // The bounds of streams.
 const (
 	// MaxStreamItemBytes bounds one item.
@@ -96,3 +98,9 @@ type StreamInfo struct {
 	// OpenWriters is how many attempts have written to the stream and have no outcome yet.
 	OpenWriters int64
 }
+
+// ErrCursor says that a cursor is no place in the stream.
+var ErrCursor = errors.New("the cursor does not belong to this stream")
+
+// ErrIndex says that the index of a write does not fit the items that its attempt has written.
+var ErrIndex = errors.New("wrong index")

@@ -11,7 +11,7 @@ import (
 // again gets a new answer. Copies of the request itself still get the old one.
 
 func freesCallID(reply *history.UpdateCompleted, result history.OperationResult) bool {
-	return IsMessageRequest(reply.Request) && (result.ReadOnly || result.Failure != nil)
+	return history.IsMessageRequest(reply.Request) && (result.ReadOnly || result.Failure != nil)
 }
 
 // recordResult remembers the reply to a call.

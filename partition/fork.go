@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -16,14 +15,10 @@ import (
 // The history may be long, so its rows are written ahead, in entries of bounded size. One marker in the
 // unfinished table stands for all of them. The entry with the record deletes it; see [DeleteOrphans].
 
-// ErrNotForkable is what [ReadFork] returns if no instance can begin with a history. The wrapping error
-// says why.
-var ErrNotForkable = errors.New("a fork cannot begin there")
-
 // Fork is the history with which a new instance begins.
 type Fork struct {
 	Rows     [][]byte // by episode, in stored form
-	Payloads []PayloadRow
+	Payloads []history.PayloadRow
 	// Release and Home say who has made the inputs of the original. See [Record.StaysWithRelease].
 	Release uint64
 	Home    string
@@ -33,30 +28,15 @@ type Fork struct {
 	cancel  *history.Event // the first request to end
 }
 
-// StoredEpisode is an episode as it is stored, with the rows of payloads that it has written.
-type StoredEpisode struct {
-	Row      []byte
-	Payloads []PayloadRow `msgpack:",omitempty"`
-}
-
-// Bytes returns the size of all its rows.
-func (e StoredEpisode) Bytes() int {
-	n := len(e.Row)
-	for _, p := range e.Payloads {
-		n += len(p.Data)
-	}
-	return n
-}
-
 // ReadStored calls fn with the episodes from ≤ episode < to, and their events without large payloads, until it
 // returns false. A fork copies these, because the whole payloads may be a thousand times as large.
-func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn func(episode int64, events []history.Event, stored StoredEpisode) bool) error {
+func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn func(episode int64, events []history.Event, stored history.StoredEpisode) bool) error {
 	return scanEpisodes(r, a, e, from, to, func(episode int64, data []byte) (bool, error) {
 		row, err := decodeEpisodeRow(data)
 		if err != nil {
 			return false, episodeError(a, episode, err)
 		}
-		stored, payloads := StoredEpisode{Row: data}, payloadReader{fetch: storedPayloads(r, a, e)}
+		stored, payloads := history.StoredEpisode{Row: data}, payloadReader{fetch: storedPayloads(r, a, e)}
 		for _, ref := range row.refs {
 			if ref.stored == 0 {
 				continue
@@ -65,14 +45,14 @@ func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn f
 			if err != nil {
 				return false, episodeError(a, episode, err)
 			}
-			stored.Payloads = append(stored.Payloads, PayloadRow{uint64(ref.id), p})
+			stored.Payloads = append(stored.Payloads, history.PayloadRow{uint64(ref.id), p})
 		}
 		return fn(episode, row.events, stored), nil
 	})
 }
 
 // ReadFork reads the first episodes of an instance for a fork. rows and payloads are as [ReadStored] gives them.
-func ReadFork(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*Fork, error) {
+func ReadFork(rows [][]byte, payloads []history.PayloadRow, of history.InstanceID) (*Fork, error) {
 	f := &Fork{Rows: rows, Payloads: payloads, past: rewind.NewPast("", nil)}
 	stored := make([]episodeRow, len(rows))
 	for i, row := range rows {
@@ -90,14 +70,14 @@ func ReadFork(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*For
 					f.cancel = &e
 				}
 			case *history.ExecutionCompleted:
-				return nil, fmt.Errorf("%w: the orchestration has ended there", ErrNotForkable)
+				return nil, fmt.Errorf("%w: the orchestration has ended there", history.ErrNotForkable)
 			}
 			f.past.Add(e, int64(i), "")
 		}
 		f.past.Rows = append(f.past.Rows, events)
 	}
 	if f.started == nil {
-		return nil, fmt.Errorf("%w: the orchestration has not begun there", ErrNotForkable)
+		return nil, fmt.Errorf("%w: the orchestration has not begun there", history.ErrNotForkable)
 	}
 	if f.started.ForkOf == "" { // otherwise the other instance is a fork, too
 		f.started.ForkOf = of
@@ -122,7 +102,7 @@ func (f *Fork) readResent(stored []episodeRow) error {
 			return fmt.Errorf("read episode %d for a fork: %w", i, err)
 		}
 		if resent += filled; resent > maxCopiedBytes {
-			return fmt.Errorf("%w: its children would get more than %d bytes of inputs again; choose an earlier or a later event", ErrNotForkable, maxCopiedBytes)
+			return fmt.Errorf("%w: its children would get more than %d bytes of inputs again; choose an earlier or a later event", history.ErrNotForkable, maxCopiedBytes)
 		}
 		for _, ref := range row.refs {
 			if e := row.events[ref.event]; e.ID != history.NoID {
@@ -143,16 +123,16 @@ func (f *Fork) check() error {
 		}
 		switch b := d.Body.(type) {
 		case *history.EntityLockRequested:
-			return fmt.Errorf("%w: the orchestration is in a critical section there, or waits for one; choose an earlier or a later event", ErrNotForkable)
+			return fmt.Errorf("%w: the orchestration is in a critical section there, or waits for one; choose an earlier or a later event", history.ErrNotForkable)
 		case *history.EntityOperationCalled:
-			return fmt.Errorf("%w: the orchestration waits for entity %q there; choose an earlier or a later event", ErrNotForkable, b.Target)
+			return fmt.Errorf("%w: the orchestration waits for entity %q there; choose an earlier or a later event", history.ErrNotForkable, b.Target)
 		}
 		if d.IsWork() {
 			resent += againBytes(d)
 		}
 	}
 	if resent > maxResentBytes {
-		return fmt.Errorf("%w: its activities and children would get %d bytes of inputs, tags and options again; at most %d are allowed; choose an earlier or a later event", ErrNotForkable, resent, maxResentBytes)
+		return fmt.Errorf("%w: its activities and children would get %d bytes of inputs, tags and options again; at most %d are allowed; choose an earlier or a later event", history.ErrNotForkable, resent, maxResentBytes)
 	}
 	return nil
 }

@@ -25,8 +25,8 @@ func TestForkWithLargeTags(t *testing.T) {
 	if err := read(100); err != nil {
 		t.Errorf("100 children: %v", err)
 	}
-	if err := read(1500); !errors.Is(err, ErrNotForkable) {
-		t.Errorf("1500 children: %v, want %v", err, ErrNotForkable)
+	if err := read(1500); !errors.Is(err, history.ErrNotForkable) {
+		t.Errorf("1500 children: %v, want %v", err, history.ErrNotForkable)
 	}
 }
 

@@ -65,11 +65,11 @@ func (f *ForkPoint) keepForPlan(d *rewind.Decision) {
 func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
 
 // Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
-// an [ErrNotForkable].
+// an [history.ErrNotForkable].
 func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	cut, _, err := f.way(choice)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotForkable, err)
+		return 0, fmt.Errorf("%w: %w", history.ErrNotForkable, err)
 	}
 	return int(cut), nil
 }

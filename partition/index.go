@@ -14,7 +14,7 @@ import (
 )
 
 // The index has a row for the parent, some ancestors and each tag of a listed orchestration. The key has the task hub, the term
-// and the [Position]. So the rows of a term have the order of the lists, and a search can go on in either of them.
+// and the [history.ListPosition]. So the rows of a term have the order of the lists, and a search can go on in either of them.
 //
 // The rows follow from the record, and nothing counts them. So they are set and deleted without a read, whether
 // they are there or not. The leader drops these writes until [Meta].Indexing is set.
@@ -64,10 +64,10 @@ func (t term) prefix(partition uint32, hub history.TaskHub, extra int) []byte {
 }
 
 func indexKey(a Address, r *Record, t term) []byte {
-	return r.position(a).appendNewest(t.prefix(a.Partition, a.Hub, 9+len(a.ID)))
+	return appendNewest(r.position(a), t.prefix(a.Partition, a.Hub, 9+len(a.ID)))
 }
 
-func parseIndexKey(key []byte) (_ history.TaskHub, t term, p Position, err error) {
+func parseIndexKey(key []byte) (_ history.TaskHub, t term, p history.ListPosition, err error) {
 	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil || len(rest) < len(t) {
 		return "", t, p, rows.ErrShortKey

@@ -68,43 +68,22 @@ type List struct {
 	Listing Listing
 }
 
-// Position is a place in a list. Lists are in the order of positions: newest first, then by ID.
-type Position struct {
-	Created time.Time
-	ID      history.InstanceID
-}
-
-// Compare returns a negative number if p comes before q, 0 if they are the same, and a positive one
-// otherwise.
-func (p Position) Compare(q Position) int {
-	if c := q.Created.Compare(p.Created); c != 0 {
-		return c
-	}
-	switch {
-	case p.ID < q.ID:
-		return -1
-	case p.ID > q.ID:
-		return 1
-	}
-	return 0
-}
-
 // appendNewest appends a position to a key.
-func (p Position) appendNewest(key []byte) []byte {
+func appendNewest(p history.ListPosition, key []byte) []byte {
 	key = binary.BigEndian.AppendUint64(key, ^(uint64(rows.Nanos(p.Created)) ^ 1<<63))
 	key = append(key, p.ID...)
 	return append(key, 0)
 }
 
-func parseNewest(b []byte) (Position, error) {
+func parseNewest(b []byte) (history.ListPosition, error) {
 	if len(b) < 10 {
-		return Position{}, fmt.Errorf("%d bytes are too short for a position in a list", len(b))
+		return history.ListPosition{}, fmt.Errorf("%d bytes are too short for a position in a list", len(b))
 	}
 	id, rest, err := rows.CutText(b[8:])
 	if err == nil && len(rest) > 0 {
 		err = fmt.Errorf("%d bytes behind a position in a list", len(rest))
 	}
-	return Position{rows.FromNanos(int64(^binary.BigEndian.Uint64(b) ^ 1<<63)), history.InstanceID(id)}, err
+	return history.ListPosition{Created: rows.FromNanos(int64(^binary.BigEndian.Uint64(b) ^ 1<<63)), ID: history.InstanceID(id)}, err
 }
 
 // prefix begins the keys of a list.
@@ -130,11 +109,13 @@ func parseList(b []byte) (l List, rest []byte, err error) {
 	return List{history.TaskHub(hub), name, Listing(rest[0])}, rest[1:], nil
 }
 
-func (r *Record) position(a Address) Position { return Position{r.Created, a.ID} }
+func (r *Record) position(a Address) history.ListPosition {
+	return history.ListPosition{Created: r.Created, ID: a.ID}
+}
 
 func listKey(a Address, r *Record, l Listing) []byte {
 	list := List{a.Hub, r.Name, l}
-	return r.position(a).appendNewest(list.prefix(a.Partition, 9+len(a.ID)))
+	return appendNewest(r.position(a), list.prefix(a.Partition, 9+len(a.ID)))
 }
 
 // endedKey is the key of an ended instance in the list by the time of the end.
@@ -261,24 +242,24 @@ func AddToLists(s Store, a Address, r *Record) error {
 
 // ListRange returns the bounds of the rows of a list that come after a position. The zero position is
 // the beginning.
-func ListRange(partition uint32, l List, after Position) (from, to []byte) {
-	return after.rangeAfter(l.prefix(partition, 0))
+func ListRange(partition uint32, l List, after history.ListPosition) (from, to []byte) {
+	return rangeAfter(after, l.prefix(partition, 0))
 }
 
 // rangeAfter returns the bounds of the keys that have a prefix, and then a position after p.
-func (p Position) rangeAfter(prefix []byte) (from, to []byte) {
+func rangeAfter(p history.ListPosition, prefix []byte) (from, to []byte) {
 	from, to = prefix, rows.PrefixEnd(prefix)
-	if p != (Position{}) {
-		from = append(p.appendNewest(from), 0)
+	if p != (history.ListPosition{}) {
+		from = append(appendNewest(p, from), 0)
 	}
 	return from, to
 }
 
 // ParseListKey reads a key of a list.
-func ParseListKey(key []byte) (List, Position, error) {
+func ParseListKey(key []byte) (List, history.ListPosition, error) {
 	l, rest, err := parseList(key[rows.TableHeader:])
 	if err != nil {
-		return l, Position{}, err
+		return l, history.ListPosition{}, err
 	}
 	p, err := parseNewest(rest)
 	return l, p, err

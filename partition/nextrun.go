@@ -243,7 +243,7 @@ func ForNextRun(s Reader, a Address, r *Record, t Turn) ([]*InboxMessage, histor
 
 // MoveUpdate changes the answer that is remembered for an update that has moved on. until is as for [ReadReceipt].
 func MoveUpdate(s Store, a Address, u *history.UpdateRequested, answer Answer, until time.Time) error {
-	if !IsMessageRequest(u.Request) {
+	if !history.IsMessageRequest(u.Request) {
 		SetAnswer(s, a, ByMinute, u.Request, u.Sent, answer)
 		return nil
 	}

@@ -61,7 +61,7 @@ func TestRewindTakesACancellationBackOnlyIfAllowed(t *testing.T) {
 	forOldRulesAndPlainSDK(t, func(t *testing.T, u unmarkedRun) {
 		u.turn(&history.ExecutionCancelRequested{Reason: "unwanted"}, &history.TaskCanceled{TaskID: 0}, failedWith(&history.Failure{Message: "gave up"}))
 		f, err := ForecastRewind(u.s, anAddress, u.r, RewindOptions{})
-		if !errors.Is(err, ErrNotRewindable) || !f.Uncancels || !slices.Contains(f.Plan.Objections, history.ObjectionCanceled) {
+		if !errors.Is(err, history.ErrNotRewindable) || !f.Uncancels || !slices.Contains(f.Plan.Objections, history.ObjectionCanceled) {
 			t.Errorf("the forecast is %+v, %v", f, err)
 		}
 		_, err = Rewind(u.s, anAddress, u.r, RewindOptions{Undone: history.Undone("").AllowRepeats()}, at(9))
@@ -86,7 +86,7 @@ func TestRewindRepeatsAFailedCleanupAndStaysCanceled(t *testing.T) {
 func TestForkOfAHistoryWithoutNotesMustAllowRepeats(t *testing.T) {
 	var point ForkPoint
 	must(t, point.Add([]history.Event{event(history.OrchestratorStarted{}), event(&history.ExecutionStarted{Name: "order"}), charge(0, "a")}, true))
-	if _, err := point.Episodes(""); !errors.Is(err, ErrNotForkable) {
+	if _, err := point.Episodes(""); !errors.Is(err, history.ErrNotForkable) {
 		t.Errorf("without a choice: %v", err)
 	}
 	if n, err := point.Episodes(history.Undone("").AllowRepeats()); n != 1 || err != nil {

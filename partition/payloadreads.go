@@ -148,7 +148,7 @@ type HistoryReader struct {
 }
 
 // AddRows gives the reader rows that the store may not have yet.
-func (h *HistoryReader) AddRows(rows []PayloadRow) {
+func (h *HistoryReader) AddRows(rows []history.PayloadRow) {
 	for _, row := range rows {
 		if h.unapplied == nil {
 			h.unapplied = make(map[payloadID][]byte)

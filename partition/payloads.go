@@ -41,12 +41,6 @@ func payloadKey(a Address, e history.ExecutionID, id payloadID) []byte {
 	return binary.BigEndian.AppendUint64(historyPrefix(a, e), uint64(id))
 }
 
-// PayloadRow is the row of a large payload. A difference begins with the ID of its base, in 8 bytes.
-type PayloadRow struct {
-	ID   uint64
-	Data []byte
-}
-
 // payloadRef says where the payload of an event is.
 type payloadRef struct {
 	event  int // its index in the episode
@@ -143,7 +137,7 @@ func (r *Record) WholeBytes() int64 { return r.Bytes + r.Saved }
 func (r *Record) ReplayBytes() int64 { return r.Bytes + r.Saved - r.SavedSent }
 
 // writePayloads writes the rows of an episode's payloads. As with a long row, few bytes are in the entry itself.
-func writePayloads(s Store, a Address, e history.ExecutionID, payloads []PayloadRow) {
+func writePayloads(s Store, a Address, e history.ExecutionID, payloads []history.PayloadRow) {
 	size := 0
 	for _, row := range payloads {
 		size += len(row.Data) + len(rows.Path(a)) + len(e)

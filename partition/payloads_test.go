@@ -177,8 +177,8 @@ func (g *agent) rewind(p history.Payload) {
 func (g *agent) fork(episodes int, e history.ExecutionID) {
 	g.t.Helper()
 	var rows [][]byte
-	var payloads []PayloadRow
-	must(g.t, ReadStored(g.s, anAddress, g.r.StoredAs(), 0, int64(episodes), func(_ int64, _ []history.Event, e StoredEpisode) bool {
+	var payloads []history.PayloadRow
+	must(g.t, ReadStored(g.s, anAddress, g.r.StoredAs(), 0, int64(episodes), func(_ int64, _ []history.Event, e history.StoredEpisode) bool {
 		rows, payloads = append(rows, e.Row), append(payloads, e.Payloads...)
 		return true
 	}))

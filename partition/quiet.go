@@ -17,5 +17,5 @@ func (r *Record) noteQuiet(t *Turn) {
 
 // QuietRange returns the bounds of the quiet runs that stand still, newest first. [ParseWaitKey] reads their keys.
 func QuietRange(partition uint32, hub history.TaskHub) (from, to []byte) {
-	return WaitRange(partition, hub, quietWait, Position{})
+	return WaitRange(partition, hub, quietWait, history.ListPosition{})
 }

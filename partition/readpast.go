@@ -25,7 +25,7 @@ type storedPast struct {
 // The others may be far more than what is stored.
 func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Options) (*storedPast, error) {
 	if rec.Events > maxPastEvents {
-		return nil, fmt.Errorf("%w: its history has %d events; at most %d are allowed; restart it instead", ErrNotRewindable, rec.Events, maxPastEvents)
+		return nil, fmt.Errorf("%w: its history has %d events; at most %d are allowed; restart it instead", history.ErrNotRewindable, rec.Events, maxPastEvents)
 	}
 	p, err := readPastWith(r, a, rec, notes, func(int64, history.Event) bool { return true })
 	if err != nil || !p.omits {
@@ -56,7 +56,7 @@ func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit fu
 			return false, err
 		}
 		if size += len(data) + filled; size > maxPastBytes {
-			return false, fmt.Errorf("%w: its history has more than %d bytes; restart it instead", ErrNotRewindable, maxPastBytes)
+			return false, fmt.Errorf("%w: its history has more than %d bytes; restart it instead", history.ErrNotRewindable, maxPastBytes)
 		}
 		total.add(stored)
 		p.sizes, p.omits = append(p.sizes, total), p.omits || len(stored.refs) > 0

@@ -2,13 +2,10 @@ package partition
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -25,19 +22,7 @@ const (
 	maxInstanceReplyBytes, maxPartitionReplyBytes = 32 << 20, 256 << 20
 	// smallReplyBytes is the size up to which a reply is always kept, and not counted.
 	smallReplyBytes = 256
-
-	// messageMark begins the request ID of a message with an ID. Those of other requests are ASCII.
-	messageMark = "§"
 )
-
-// MessageRequest returns the request ID that all copies of a message with an ID have.
-func MessageRequest(kind history.Kind, name, id string) string {
-	hash := sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s", kind, len(name), name, id))
-	return messageMark + hex.EncodeToString(hash[:receiptHashBytes])
-}
-
-// IsMessageRequest reports whether [MessageRequest] has made a request ID.
-func IsMessageRequest(request string) bool { return strings.HasPrefix(request, messageMark) }
 
 // keptReply is a row of [rows.TableReplies].
 type keptReply struct {
@@ -200,7 +185,7 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 // reopenedUpdates returns the updates with a message ID that have no reply in the rest of the history.
 func (w *rewinding) reopenedUpdates() []*history.UpdateRequested {
 	return slices.DeleteFunc(withoutReply(w.Past.Rows[:w.Cut]), func(u *history.UpdateRequested) bool {
-		return w.forked || !IsMessageRequest(u.Request) || w.isRefused(u)
+		return w.forked || !history.IsMessageRequest(u.Request) || w.isRefused(u)
 	})
 }
 
@@ -250,7 +235,7 @@ func (w *rewinding) markSeenUpdates() error {
 	seen := w.reopenedUpdates() // they return to the inbox if the code continues as new
 	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
-			if u, ok := e.Body.(*history.UpdateRequested); ok && IsMessageRequest(u.Request) {
+			if u, ok := e.Body.(*history.UpdateRequested); ok && history.IsMessageRequest(u.Request) {
 				seen = append(seen, u)
 			}
 		}
@@ -270,7 +255,7 @@ func (w *rewinding) markSeenUpdates() error {
 // call can use the ID. sameRun sets [Answer].Started, as does an update that the code had before a rewind.
 // until is as for [ReadReceipt].
 func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, sameRun bool, until time.Time) error {
-	if !IsMessageRequest(u.Request) {
+	if !history.IsMessageRequest(u.Request) {
 		return nil
 	}
 	k, final, err := readFinalReply(s, keptReplyKey(a, u.Request, u.Sent))

@@ -17,7 +17,7 @@ import (
 
 func keepReplyOf(t *testing.T, s Store, a Address, id string, sent time.Time, size int) *Update {
 	t.Helper()
-	request := MessageRequest(history.KindUpdateRequested, "u", id)
+	request := history.MessageRequest(history.KindUpdateRequested, "u", id)
 	err1 := keepFirstReply(s, a, &history.UpdateCompleted{Request: request, Sent: sent, Result: make([]byte, size)}, false)
 	u, err2 := ReadUpdateByReceipt(s, a, request, &Receipt{Sent: sent})
 	if err := errors.Join(err1, err2); err != nil {
@@ -78,10 +78,10 @@ func TestGoldenReplies(t *testing.T) {
 	s := newMapStore()
 	keepReplyOf(t, s, anAddress, "counted", at(1), smallReplyBytes+1)
 	keepReplyOf(t, s, anAddress, "pieces", at(3), rows.UnsplitBytes+1)
-	if err := ExpectReply(s, anAddress, MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
+	if err := ExpectReply(s, anAddress, history.MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
 		t.Fatal(err)
 	}
-	s.Set(keptReplyKey(anAddress, messageMark+"seen", at(4)), keptReply{seen: true}.encode())
+	s.Set(keptReplyKey(anAddress, "§seen", at(4)), keptReply{seen: true}.encode())
 	datadriven.RunTest(t, "testdata/replies.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
 			text += fmt.Sprintf("%x\n%.320x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))
@@ -94,9 +94,9 @@ func TestGoldenReplies(t *testing.T) {
 func TestReopenedUpdatesAreBounded(t *testing.T) {
 	events := make([]history.Event, maxRewound+1)
 	for i := range events {
-		events[i].Body = &history.UpdateRequested{Request: messageMark}
+		events[i].Body = &history.UpdateRequested{Request: "§"}
 	}
-	for n, want := range map[int]error{maxRewound: nil, maxRewound + 1: ErrNotRewindable} {
+	for n, want := range map[int]error{maxRewound: nil, maxRewound + 1: history.ErrNotRewindable} {
 		w := rewinding{Plan: &rewind.Plan{Past: &rewind.Past{Rows: [][]history.Event{events[:n]}}, Way: rewind.Way{Cut: 1}}}
 		if err := w.check(nil); !errors.Is(err, want) {
 			t.Errorf("%d open updates: got %v, want %v", n, err, want)
@@ -107,7 +107,7 @@ func TestReopenedUpdatesAreBounded(t *testing.T) {
 func TestRewindTiesSeenUpdatesToTheirRun(t *testing.T) {
 	for _, cut := range []int64{-1, 0, 1} { // no rewind, one to before the update, and one that keeps it
 		rewound := cut >= 0
-		s, u := newMapStore(), &history.UpdateRequested{Request: MessageRequest(history.KindUpdateRequested, "u", "m"), Sent: at(1)}
+		s, u := newMapStore(), &history.UpdateRequested{Request: history.MessageRequest(history.KindUpdateRequested, "u", "m"), Sent: at(1)}
 		SetReceipt(s, anAddress, u.Request, u.Sent, Receipt{Sent: u.Sent})
 		err := ExpectReply(s, anAddress, u.Request, u.Sent)
 		if rewound && err == nil {

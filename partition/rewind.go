@@ -18,9 +18,6 @@ import (
 // The rest of the history stays where it is, under the ID of the old execution. The new one has another
 // ID, so that late results of the old one are refused.
 
-// ErrNotRewindable is what [Rewind] returns if an instance cannot be rewound. The wrapping error says why.
-var ErrNotRewindable = rewind.ErrNotRewindable
-
 // maxRewound is how many decisions an instance may repeat when it is rewound, together with the events
 // and updates that it takes again, and maxResentBytes how many bytes begin these decisions again. All of
 // that is in one entry.
@@ -46,7 +43,7 @@ type RewindOptions struct {
 }
 
 // Rewind lets an instance that has ended run on from before its failure. The caller carries out the
-// effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
+// effects, and then gives the instance a turn. If the error is an [history.ErrNotRewindable], nothing is written.
 func Rewind(s Store, a Address, r *Record, o RewindOptions, now time.Time) (fx Effects, err error) {
 	w, err := planRewind(s, a, r, o)
 	if err != nil {
@@ -122,7 +119,7 @@ type rewinding struct {
 	untaken      []history.Event
 	untakenRows  int
 	movable      []movableUpdate
-	needsRepeats bool // see [RewindForecast].NeedsRepeats
+	needsRepeats bool // see [history.RewindForecast].NeedsRepeats
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

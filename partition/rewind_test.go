@@ -13,7 +13,7 @@ import (
 // TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. All of
 // them would come into one entry, so their number is limited. The activity and the end count, too.
 func TestRewindOfManyEvents(t *testing.T) {
-	for events, want := range map[int]error{maxRewound - 2: nil, maxRewound - 1: ErrNotRewindable} {
+	for events, want := range map[int]error{maxRewound - 2: nil, maxRewound - 1: history.ErrNotRewindable} {
 		s := newMapStore()
 		r := NewRecord(&history.ExecutionStarted{Name: "collect", ExecutionID: "x1"}, at(0))
 		r.Listing = ToBeListed
@@ -60,7 +60,7 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: activities}})
 		apply(t, s, r, turn)
 		if name == "recorded" {
-			if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, ErrNotRewindable) {
+			if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, history.ErrNotRewindable) {
 				t.Errorf("rewind: %v", err)
 			}
 		}
@@ -81,7 +81,7 @@ func TestLongHistoryIsNotRewound(t *testing.T) {
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "long", ExecutionID: "x1"}, at(0))
 	r.Status, r.Events = history.Failed, maxPastEvents+1
-	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, ErrNotRewindable) || len(s.rows) > 0 {
+	if _, err := Rewind(s, anAddress, r, RewindOptions{}, at(2)); !errors.Is(err, history.ErrNotRewindable) || len(s.rows) > 0 {
 		t.Errorf("%v, and %d rows were written", err, len(s.rows))
 	}
 }
@@ -109,7 +109,7 @@ func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
 	terminated := &history.ExecutionCompleted{Status: history.Terminated}
 	apply(t, s, r, Turn{Began: at(3), ByServer: true, Waiting: waiting, Episode: history.Episode{Decided: []history.Event{{ID: 1, Body: terminated}}}})
 
-	if f, err := ForecastRewind(s, anAddress, r, RewindOptions{}); !errors.Is(err, ErrNotRewindable) || !slices.Contains(f.Plan.Objections, history.ObjectionInterrupted) {
+	if f, err := ForecastRewind(s, anAddress, r, RewindOptions{}); !errors.Is(err, history.ErrNotRewindable) || !slices.Contains(f.Plan.Objections, history.ObjectionInterrupted) {
 		t.Errorf("the forecast is %+v, %v", f, err)
 	}
 	if _, err := Rewind(s, anAddress, r, RewindOptions{Undone: history.Undone("").AllowRepeats()}, at(4)); err != nil {

@@ -5,66 +5,13 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
-// RewindForecast is what [Rewind] would do to one instance.
-type RewindForecast struct {
-	// Activities counts those that run again, and Unclear those among them that may have had their effect.
-	// Reruns are the first [history.MaxReruns].
-	Activities, Unclear int
-	Reruns              []history.Rerun
-	// Children are the first [MaxWantedChildren] that the instance wants again, even if the rewind is refused.
-	Children     []WantedChild
-	MoreChildren int
-	// Calls counts the calls of entities that are sent again, and Results the results that stay.
-	Calls, Results int
-	// Undone are the first steps that need a [history.Undone]. They are set even if the rewind is refused.
-	Undone []history.UndoneStep `msgpack:",omitempty"`
-	// LacksNotes is set if Go code of an earlier release may have undone steps, or run local activities.
-	LacksNotes bool `msgpack:",omitempty"`
-	// NeedsNotes is set if the rewind is not safe without them.
-	NeedsNotes bool `msgpack:",omitempty"`
-	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
-	// are set even if the rewind is refused.
-	Unrepeatable []string `msgpack:",omitempty"`
-	// NeedsRepeats is set if any check for repeated work refuses the rewind, and repeats are not allowed.
-	NeedsRepeats bool `msgpack:",omitempty"`
-	// Uncancels is set if the run was canceled, and would forget that.
-	Uncancels bool `msgpack:",omitempty"`
-	// QueueAge is set if nothing runs before its queue has taken the instance back.
-	QueueAge history.QueueAge `msgpack:",omitempty"`
-	// Plan is set even if the rewind is refused. For an instance that still claims its steps, nothing else is set.
-	Plan *history.Plan `msgpack:",omitempty"`
-}
-
-// MaxWantedChildren is how many children a [RewindForecast] lists.
-const MaxWantedChildren = 1000
-
-// WantedChild is a child that its parent wants again after a rewind.
-type WantedChild struct {
-	Parent, ID  history.InstanceID
-	Name        string
-	Conditional bool // as in [history.Rerun]
-	// MustExist is set if it may have run. A new start would repeat its effects.
-	MustExist bool `msgpack:",omitempty"`
-	// Canceled is set if its parent has asked it to end.
-	Canceled bool `msgpack:",omitempty"`
-	// TakenIn is set if it has failed because an ID was taken. That execution of the parent has got
-	// the failure, for the decision TakenTask.
-	TakenIn   history.ExecutionID `msgpack:",omitempty"`
-	TakenTask int32               `msgpack:",omitempty"`
-}
-
-// Is reports whether the instance that has the child's ID now is that child.
-func (c WantedChild) Is(r *Record) bool {
+// IsWantedChild reports whether the instance that has the child's ID now is that child.
+func IsWantedChild(r *Record, c history.WantedChild) bool {
 	return IsWantedAgain(r, &history.ExecutionStarted{Name: c.Name, Parent: &history.ParentInstance{Instance: c.Parent}})
 }
 
-// WasKeptOutBy reports whether the child never began because of the run that has its ID. parent is that of this run.
-func (c WantedChild) WasKeptOutBy(parent *history.ParentInstance) bool {
-	return c.TakenIn != "" && parent != nil && (parent.Execution != c.TakenIn || parent.TaskID != c.TakenTask)
-}
-
-// ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
-func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f RewindForecast, err error) {
+// ForecastRewind returns what [Rewind] would do, or the same [history.ErrNotRewindable].
+func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f history.RewindForecast, err error) {
 	o.forecast = true
 	w, err := planRewind(s, a, r, o)
 	if w == nil {
@@ -100,7 +47,7 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f RewindFo
 		case *history.SubOrchestrationInstanceCreated:
 			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
-				c := WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
+				c := history.WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
 					MustExist: ran[b.Instance], Canceled: canceled[b.Instance]}
 				if last := taken[b.Instance]; last != nil {
 					c.TakenIn, c.TakenTask = last.EndedUnder, last.ID
@@ -109,7 +56,7 @@ func ForecastRewind(s Reader, a Address, r *Record, o RewindOptions) (f RewindFo
 			}
 		}
 	}
-	f.Children = f.Children[:min(len(wanted), MaxWantedChildren)]
+	f.Children = f.Children[:min(len(wanted), history.MaxWantedChildren)]
 	f.MoreChildren = len(wanted) - len(f.Children)
 	reruns.addTo(&f)
 	return f, err
@@ -148,7 +95,7 @@ func (l *rerunList) addLocal(id int32, b *history.LocalTaskRun, again, unclear b
 	l.addAttempt(first, again, history.Rerun{Activity: b.Name, Task: id, MayHaveActed: unclear, Conditional: true})
 }
 
-func (l *rerunList) addTo(f *RewindForecast) {
+func (l *rerunList) addTo(f *history.RewindForecast) {
 	f.Activities = len(l.order)
 	for _, first := range l.order {
 		r := *l.byFirst[first]

@@ -60,7 +60,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		repeatsErr = nil
 	}
 	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
-		w.needsRepeats = refusal == nil && !allowed && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
+		w.needsRepeats = refusal == nil && !allowed && errors.Is(err, history.ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
 	}
 	return w, nil
@@ -136,14 +136,14 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 		return err
 	}
 	if resent > maxResentBytes {
-		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", ErrNotRewindable, resent, maxResentBytes)
+		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", history.ErrNotRewindable, resent, maxResentBytes)
 	}
 	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
-		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
+		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", history.ErrNotRewindable, repeated, maxRewound)
 	}
 	open := len(w.reopenedUpdates()) + len(w.movable)
 	if repeated+open > maxRewound {
-		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
+		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", history.ErrNotRewindable, open, maxRewound-repeated)
 	}
 	w.rowsLeft, w.bytesLeft = maxRewound-repeated-open, maxCopiedBytes-copied
 	return nil
@@ -151,7 +151,7 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 
 func refuseCopies(bytes int) error {
 	if bytes > maxCopiedBytes {
-		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, bytes, maxCopiedBytes)
+		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", history.ErrNotRewindable, bytes, maxCopiedBytes)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type Search struct {
 	// Below selects only orchestrations that have it among their [Record].Ancestors. Only [Search.Find] knows it.
 	Below history.InstanceID
 	// After is where an earlier search stopped. Its zero value is the beginning.
-	After Position
+	After history.ListPosition
 	// MaxRows bounds how many orchestrations the search looks at.
 	MaxRows int
 }
@@ -31,11 +31,11 @@ type Search struct {
 // Find calls fn with each orchestration that fits, until fn does not take one. It returns After for the
 // next search; the zero value if nothing is left. fn must take the first one. It may keep the fields of
 // the record, but not the record.
-func (q Search) Find(r Reader, fn func(Address, *Record) (taken bool, err error)) (next Position, err error) {
+func (q Search) Find(r Reader, fn func(Address, *Record) (taken bool, err error)) (next history.ListPosition, err error) {
 	return q.find(&meter{Reader: r, most: maxSearchBytes}, fn)
 }
 
-func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Position, err error) {
+func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next history.ListPosition, err error) {
 	wait, err := q.wait()
 	if err != nil {
 		return next, err
@@ -77,17 +77,17 @@ func (q Search) wait() (history.Wait, error) {
 
 // begin returns the position after which the search begins. No orchestration changed or ended before
 // it was created.
-func (q Search) begin() Position {
+func (q Search) begin() history.ListPosition {
 	begin := q.After
 	if begin.ID == "" {
-		begin = Position{}
+		begin = history.ListPosition{}
 	}
 	for _, period := range []history.Period{q.Filter.Created, q.Filter.Changed, q.Filter.Completed} {
 		if period.To.IsZero() {
 			continue
 		}
 		// No ID contains this byte, so everything that was created at To is before the position.
-		to := Position{period.To, "\xff"}
+		to := history.ListPosition{Created: period.To, ID: "\xff"}
 		if begin.ID == "" || begin.Compare(to) < 0 {
 			begin = to
 		}
@@ -111,7 +111,7 @@ func (q Search) eachList(r Reader, fn func(List, int64) error) error {
 // listSource returns a list with n orchestrations.
 func (q Search) listSource(l List, n int64) *source {
 	from, to := ListRange(q.Partition, l, q.begin())
-	return &source{from: from, to: to, left: n, moves: l.Listing.Moves(), parse: func(key []byte) (Position, error) {
+	return &source{from: from, to: to, left: n, moves: l.Listing.Moves(), parse: func(key []byte) (history.ListPosition, error) {
 		_, p, err := ParseListKey(key)
 		return p, err
 	}}
@@ -120,7 +120,7 @@ func (q Search) listSource(l List, n int64) *source {
 // waitSource returns the rows of a wait, which are at most n.
 func (q Search) waitSource(wait history.Wait, n int64) *source {
 	from, to := WaitRange(q.Partition, q.Hub, wait, q.begin())
-	return &source{from: from, to: to, left: n, parse: func(key []byte) (Position, error) {
+	return &source{from: from, to: to, left: n, parse: func(key []byte) (history.ListPosition, error) {
 		_, _, p, err := ParseWaitKey(key)
 		return p, err
 	}}
@@ -162,7 +162,7 @@ func (q Search) add(r Reader, all *sources, s *source) error {
 }
 
 // merge calls fn with what fits in all sources.
-func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address, *Record) (bool, error)) (next Position, err error) {
+func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address, *Record) (bool, error)) (next history.ListPosition, err error) {
 	where, err := tagfilter.Matcher(q.Filter.Where)
 	if err != nil {
 		return next, err
@@ -194,7 +194,7 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 			return next, err
 		}
 	}
-	return Position{}, nil
+	return history.ListPosition{}, nil
 }
 
 // match reads the record of an orchestration into rec, and reports whether it fits. An orchestration that
@@ -271,9 +271,9 @@ type source struct {
 	// would be slow to find: the store skips the deleted rows of those that have ended.
 	left  int64
 	moves bool
-	parse func(key []byte) (Position, error)
-	rows  []Position // read ahead
-	piece int        // how many rows were read last
+	parse func(key []byte) (history.ListPosition, error)
+	rows  []history.ListPosition // read ahead
+	piece int                    // how many rows were read last
 }
 
 // The first piece of a list is short, because most of a page may come from other lists.
@@ -292,7 +292,7 @@ func (s *source) fill(r Reader) error {
 	}
 	s.piece = min(max(minPiece, 4*s.piece), maxPiece)
 	want := int(min(int64(s.piece), s.left))
-	s.rows = make([]Position, 0, want)
+	s.rows = make([]history.ListPosition, 0, want)
 	var last []byte
 	err := Scan(r, s.from, s.to, func(key, _ []byte) (bool, error) {
 		p, err := s.parse(key)

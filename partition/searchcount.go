@@ -11,7 +11,7 @@ import (
 // times. It returns After for the next search, as [Search.Find] does.
 //
 // The lengths of the lists say most of it. Then the number of orchestrations does not matter.
-func (q Search) Count(r Reader, by history.GroupBy, add func(group string, n int64)) (next Position, err error) {
+func (q Search) Count(r Reader, by history.GroupBy, add func(group string, n int64)) (next history.ListPosition, err error) {
 	if by == history.GroupByFailure {
 		if len(q.Filter.Status) > 0 && !slices.Contains(q.Filter.Status, history.Failed) {
 			return next, nil

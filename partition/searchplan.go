@@ -29,7 +29,7 @@ func (q Search) plan(r Reader, wait history.Wait) (best sources, err error) {
 	if f := &q.Filter; len(ways) == 0 || len(f.Status) > 0 || f.Name != "" || f.WaitsFor != "" || f.Failure != "" || !f.Completed.IsZero() {
 		ways = append(ways, func() (sources, error) { return q.listSources(r, wait) })
 	}
-	var furthest Position
+	var furthest history.ListPosition
 	for i, way := range ways {
 		all, err := way()
 		if err != nil || len(ways) == 1 {
@@ -83,11 +83,11 @@ func (q Search) indexChoices(r Reader) (choices [][]term, err error) {
 // indexSources returns the rows of some terms. They do not tell what an orchestration waits for, so it counts as moving.
 func (q Search) indexSources(r Reader, terms []term) (all sources, err error) {
 	for _, t := range terms {
-		s := &source{left: math.MaxInt64, moves: true, parse: func(key []byte) (Position, error) {
+		s := &source{left: math.MaxInt64, moves: true, parse: func(key []byte) (history.ListPosition, error) {
 			_, _, p, err := parseIndexKey(key)
 			return p, err
 		}}
-		s.from, s.to = q.begin().rangeAfter(t.prefix(q.Partition, q.Hub, 0))
+		s.from, s.to = rangeAfter(q.begin(), t.prefix(q.Partition, q.Hub, 0))
 		if err := q.add(r, &all, s); err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (q Search) indexSources(r Reader, terms []term) (all sources, err error) {
 }
 
 // probe returns the position after probeRows rows; the zero value if there are fewer. The sources stay as they are.
-func (s sources) probe(r Reader) (Position, error) {
+func (s sources) probe(r Reader) (history.ListPosition, error) {
 	copies := make(sources, len(s))
 	for i, one := range s {
 		copies[i] = new(*one)
@@ -107,8 +107,8 @@ func (s sources) probe(r Reader) (Position, error) {
 			return copies[0].rows[0], nil
 		}
 		if err := copies.advance(r); err != nil {
-			return Position{}, err
+			return history.ListPosition{}, err
 		}
 	}
-	return Position{}, nil
+	return history.ListPosition{}, nil
 }

@@ -3,7 +3,6 @@ package partition
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -15,14 +14,11 @@ import (
 // An attempt that writes with its token keeps one count for all its streams. The count of each stream follows from
 // what is stored.
 
-// ErrIndex says that the index of a write does not fit the items that its attempt has written.
-var ErrIndex = errors.New("wrong index")
-
 // maxComparedRows and maxComparedBytes bound the search for the items that a write repeats.
 const maxComparedRows, maxComparedBytes = 256, 1 << 20
 
 // FirstInStream takes a write whose First counts the attempt's items in all streams. It returns the First
-// for [WriteStreams], or [ErrIndex].
+// for [WriteStreams], or [history.ErrIndex].
 func FirstInStream(s Reader, a Address, r *Record, row *Activity, fence history.Fence, w history.StreamWrite) (int64, error) {
 	var inAll, here int64
 	for i := 0; row.Writing.isOf(fence) && i < len(row.Writing.Streams); i++ {
@@ -36,7 +32,7 @@ func FirstInStream(s Reader, a Address, r *Record, row *Activity, fence history.
 		}
 	}
 	if w.First > inAll {
-		return 0, fmt.Errorf("%w %d: the next one is %d; send the earlier items first", ErrIndex, w.First, inAll)
+		return 0, fmt.Errorf("%w %d: the next one is %d; send the earlier items first", history.ErrIndex, w.First, inAll)
 	}
 	repeated := min(inAll-w.First, int64(len(w.Items)))
 	if repeated == 0 {
@@ -53,7 +49,7 @@ func FirstInStream(s Reader, a Address, r *Record, row *Activity, fence history.
 			return here - repeated, err
 		}
 	}
-	return 0, fmt.Errorf("%w %d: the attempt has written other items there, and the next one is %d; count the items of all its streams", ErrIndex, w.First, inAll)
+	return 0, fmt.Errorf("%w %d: the attempt has written other items there, and the next one is %d; count the items of all its streams", history.ErrIndex, w.First, inAll)
 }
 
 // hashStored returns [hashItems] of a task's items with the indexes [from, to). whole is false if they are too far back.

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,9 +9,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
-
-// ErrCursor says that a cursor is no place in the stream.
-var ErrCursor = errors.New("the cursor does not belong to this stream")
 
 const (
 	// streamPageBytes bounds a page, unless it has only one item. An item counts pageItemBytes more than it has.
@@ -54,14 +50,14 @@ func parseCursor(cursor history.StreamCursor) (p streamPlace, err error) {
 		}
 	}
 	if err != nil || p.read == 0 || p.cursor(isFinal(cursor)) != cursor {
-		return p, fmt.Errorf("%w: %.64q is malformed", ErrCursor, cursor)
+		return p, fmt.Errorf("%w: %.64q is malformed", history.ErrCursor, cursor)
 	}
 	return p, nil
 }
 
-var errLostPlace = fmt.Errorf("%w: it is from another stream or an earlier run, or a restore has gone back behind it; read from the beginning", ErrCursor)
+var errLostPlace = fmt.Errorf("%w: it is from another stream or an earlier run, or a restore has gone back behind it; read from the beginning", history.ErrCursor)
 
-var errNotFinal = fmt.Errorf("%w of final items: its reader may have items that are retracted later; go on with all items, or read from the beginning", ErrCursor)
+var errNotFinal = fmt.Errorf("%w of final items: its reader may have items that are retracted later; go on with all items, or read from the beginning", history.ErrCursor)
 
 // StreamPage is a part of a stream.
 type StreamPage struct {

@@ -153,7 +153,7 @@ func appendAgain(s Store, a Address, r *Record, w *Writing) error {
 const maxRepeatedItemBytes = 4 << 20
 
 // errItemsOutOfReach is a refusal that no option overrules.
-var errItemsOutOfReach = fmt.Errorf("%w: its retracted items lie among more than %d bytes of streams; restart it instead", ErrNotRewindable, maxPastBytes)
+var errItemsOutOfReach = fmt.Errorf("%w: its retracted items lie among more than %d bytes of streams; restart it instead", history.ErrNotRewindable, maxPastBytes)
 
 // checkItems refuses a rewind that would append too many items again. If repeats are allowed, it forgets their results
 // instead, so the activities run again.

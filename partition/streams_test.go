@@ -191,7 +191,7 @@ func TestCursorsBehindARestoreAreRefused(t *testing.T) {
 	in.write(0, nil, itemsOf("s", 2, 0, "lost"))
 	after := in.read(before).Next
 	for range 2 {
-		if _, err := ReadStream(restored, anAddress, "s", after, false); !errors.Is(err, ErrCursor) {
+		if _, err := ReadStream(restored, anAddress, "s", after, false); !errors.Is(err, history.ErrCursor) {
 			t.Errorf("got %v", err)
 		}
 		restored.publish(history.Published{Stream: "s"})

@@ -75,7 +75,7 @@ type Effects struct {
 	// Row is the stored form of the events that were recorded. It is nil if the instance
 	// continued as new. If Turn.Payloads is set, it takes a [HistoryReader] and the rows in Payloads to decode it.
 	Row      []byte
-	Payloads []PayloadRow
+	Payloads []history.PayloadRow
 	// Returned are outcomes that the instance has kept since it was rewound, and the failures of
 	// invalid calls. They are in its inbox now. The caller puts them behind the waiting messages.
 	Returned []*InboxMessage

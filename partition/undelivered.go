@@ -52,7 +52,7 @@ func (r *Record) InheritUndelivered(s Reader, secret history.Secret, a Address, 
 // TakeBackReceipt deletes the receipt of a message with an ID if an open run lacks that message, and reports whether it has
 // done so. The receipt is in one of the days from since to until. The caller writes the record.
 func TakeBackReceipt(s Store, a Address, r *Record, request string, receipt *Receipt, since, until time.Time) bool {
-	if r == nil || r.Entity != nil || r.Status.Ended() || receipt.Code != 0 || r.IsExecution(receipt.Execution) || !IsMessageRequest(request) {
+	if r == nil || r.Entity != nil || r.Status.Ended() || receipt.Code != 0 || r.IsExecution(receipt.Execution) || !history.IsMessageRequest(request) {
 		return false
 	}
 	dropped := receipt.Execution == "" // its run had ended

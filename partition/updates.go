@@ -51,7 +51,7 @@ func RecordReply(s Store, a Address, form KeyForm, first history.ExecutionID, u 
 	}
 	setUpdate(s, key, Update{FirstExecution: first, Done: true, Refused: refused})
 	rows.Set(s, replyKey(key), history.EncodeEvents([]history.Event{{ID: history.NoID, Body: u}}))
-	if IsMessageRequest(u.Request) {
+	if history.IsMessageRequest(u.Request) {
 		return keepFirstReply(s, a, u, refused)
 	}
 	return nil
@@ -88,7 +88,7 @@ func WithdrawUpdate(s Store, a Address, u *history.UpdateRequested, until time.T
 	if reply, err := s.Get(rows.PieceKey(replyKey(key), 0)); err != nil || reply != nil { // from before a rewind
 		return false, err
 	}
-	if IsMessageRequest(u.Request) {
+	if history.IsMessageRequest(u.Request) {
 		if ok, err := withdrawReceipt(s, a, u, until); !ok {
 			return false, err
 		}

@@ -112,22 +112,22 @@ func waitPrefix(partition uint32, hub history.TaskHub, w history.Wait, extra int
 }
 
 func waitKey(a Address, r *Record, w history.Wait) []byte {
-	return r.position(a).appendNewest(waitPrefix(a.Partition, a.Hub, w, 9+len(a.ID)))
+	return appendNewest(r.position(a), waitPrefix(a.Partition, a.Hub, w, 9+len(a.ID)))
 }
 
 // WaitRange returns the bounds of the instances that stand still and wait for the same, after a
 // position. The zero position is the beginning.
-func WaitRange(partition uint32, hub history.TaskHub, w history.Wait, after Position) (from, to []byte) {
+func WaitRange(partition uint32, hub history.TaskHub, w history.Wait, after history.ListPosition) (from, to []byte) {
 	from = waitPrefix(partition, hub, w, 0)
 	to = rows.PrefixEnd(from)
-	if after != (Position{}) {
-		from = append(after.appendNewest(from), 0)
+	if after != (history.ListPosition{}) {
+		from = append(appendNewest(after, from), 0)
 	}
 	return from, to
 }
 
 // ParseWaitKey reads the key of an instance that waits for something.
-func ParseWaitKey(key []byte) (hub history.TaskHub, w history.Wait, p Position, err error) {
+func ParseWaitKey(key []byte) (hub history.TaskHub, w history.Wait, p history.ListPosition, err error) {
 	text, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil {
 		return "", w, p, err

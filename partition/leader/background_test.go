@@ -108,7 +108,7 @@ func TestListerReadsOnlyWhereInstancesMove(t *testing.T) {
 	withPurgeRig(t, func(r *purgeRig) {
 		const name = "sleep:1h"
 		place, _ := partition.ListRange(7, partition.List{Hub: history.DefaultTaskHub, Name: name, Listing: partition.ListingOf(history.Running, false)},
-			partition.Position{Created: time.Now(), ID: "old"})
+			history.ListPosition{Created: time.Now(), ID: "old"})
 		r.watched.Store(new(string(place)))
 		expect := func(what string, after time.Duration, scans bool, listed int) {
 			r.pass(after)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/history"
 )
 
 // The errors of requests. Nodes exchange them by code; see the cluster package. Other SDKs match
@@ -44,9 +44,9 @@ var (
 	// ErrSuspendedAbove: the instance has no suspension of its own, but that of an ancestor covers it. Nothing was done.
 	ErrSuspendedAbove = errors.New("the instance is suspended with an ancestor")
 	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
-	ErrNotRewindable = partition.ErrNotRewindable
+	ErrNotRewindable = history.ErrNotRewindable
 	// ErrNotForkable: a new instance cannot begin with that part of the history. Nothing was done.
-	ErrNotForkable = partition.ErrNotForkable
+	ErrNotForkable = history.ErrNotForkable
 	// ErrReplaced: the request is for a run of the instance that a later start has replaced.
 	// Nothing was done.
 	ErrReplaced = errors.New("another start has replaced the instance")

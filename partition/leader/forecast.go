@@ -17,7 +17,7 @@ type ForecastRequest struct {
 	Task     int32  // for [history.RetryNow]
 	NewID    bool   // for [history.Restart]
 	// Child is set if a rewind reaches the instance through its parent.
-	Child *partition.WantedChild
+	Child *history.WantedChild
 	// Undone, Found and Guard are as in [RewindRequest].
 	Undone history.Undone  `msgpack:",omitempty"`
 	Found  *RewindFindings `msgpack:",omitempty"`
@@ -35,7 +35,7 @@ type Forecast struct {
 	Awaited  bool // its code waits for the event
 	// Activity is the one that would be retried.
 	Activity history.Cause
-	Rewind   partition.RewindForecast
+	Rewind   history.RewindForecast
 	// Failing are the activities that wait for another attempt, or the first of them if MoreFailing is set.
 	Failing     []int32 `msgpack:",omitempty"`
 	MoreFailing bool    `msgpack:",omitempty"`
@@ -127,7 +127,7 @@ func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec
 
 func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req ForecastRequest, f *Forecast) (err error) {
 	child := req.Child
-	if child != nil && !child.Is(rec) {
+	if child != nil && !partition.IsWantedChild(rec, *child) {
 		return ErrExists
 	}
 	if rec.IsClaiming() && child == nil {

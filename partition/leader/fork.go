@@ -16,8 +16,8 @@ type ForkRequest struct {
 	// Past has the episodes with which the fork begins, in stored form.
 	Past     [][]byte
 	Identity RequestIdentity
-	// Payloads are the rows to which Past refers; see [partition.StoredEpisode].
-	Payloads []partition.PayloadRow `msgpack:",omitempty"`
+	// Payloads are the rows to which Past refers; see [history.StoredEpisode].
+	Payloads []history.PayloadRow `msgpack:",omitempty"`
 	// Refusal is the answer if a limit of the task hub refuses the fork.
 	Refusal *LimitError `msgpack:",omitempty"`
 	// QueueAge, Writer and Home are those of the other instance.

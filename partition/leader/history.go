@@ -28,7 +28,7 @@ type HistoryPage struct {
 	Events      []history.Event
 	NextEpisode int64 // where the next page begins; 0: this is the last one
 	// Stored has the same episodes in stored form, if the request has asked for that.
-	Stored []partition.StoredEpisode
+	Stored []history.StoredEpisode
 	// QueueAge, Writer and Home are those of the run's record, for a fork.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 	Writer   uint64           `msgpack:",omitempty"`
@@ -74,7 +74,7 @@ func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, 
 			return page.NextEpisode == 0
 		}
 		if req.Stored {
-			return partition.ReadStored(s, addr, rec.StoredAs(), from, rec.Episodes, func(episode int64, events []history.Event, e partition.StoredEpisode) bool {
+			return partition.ReadStored(s, addr, rec.StoredAs(), from, rec.Episodes, func(episode int64, events []history.Event, e history.StoredEpisode) bool {
 				page.Stored = append(page.Stored, e)
 				return add(episode, events, e.Bytes())
 			})

@@ -129,7 +129,7 @@ func (d *hubDeletion) endSome(hub history.TaskHub) (int, error) {
 		if l.Listing.Status().Ended() {
 			return true, nil
 		}
-		from, to := partition.ListRange(d.cfg.Partition, l, partition.Position{})
+		from, to := partition.ListRange(d.cfg.Partition, l, history.ListPosition{})
 		err := partition.Scan(&d.state, from, to, func(key, _ []byte) (bool, error) {
 			_, p, err := partition.ParseListKey(key)
 			page = append(page, InstanceRef{hub, p.ID})

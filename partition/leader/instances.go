@@ -132,7 +132,7 @@ type loadedInstance struct {
 type tailRow struct {
 	episode  int64
 	data     []byte
-	payloads []partition.PayloadRow // that its entry writes
+	payloads []history.PayloadRow // that its entry writes
 }
 
 // trimTail drops the rows of history that are applied. Episodes that run may still read them, so

@@ -16,10 +16,10 @@ type InstancesRequest struct {
 	Partition uint32
 	Hub       history.TaskHub
 	Filter    history.Filter
-	After     partition.Position // Next of the page before; zero: the first page
-	Limit     int                // instances in a page; a page may be shorter
-	Below     history.InstanceID `msgpack:",omitempty"` // see [partition.Search]; it needs [history.UnhandledLevel]
-	Payloads  bool               // read also their input, output and custom status
+	After     history.ListPosition // Next of the page before; zero: the first page
+	Limit     int                  // instances in a page; a page may be shorter
+	Below     history.InstanceID   `msgpack:",omitempty"` // see [partition.Search]; it needs [history.UnhandledLevel]
+	Payloads  bool                 // read also their input, output and custom status
 }
 
 // InstancesPage is a page of a list of orchestrations.
@@ -27,7 +27,7 @@ type InstancesPage struct {
 	// Instances are large, and msgpack allocates a slice twice. Pointers make less garbage, and the slowest
 	// pages are those that meet a garbage collection.
 	Instances []*Instance
-	Next      partition.Position // After of the next request; zero at the end
+	Next      history.ListPosition // After of the next request; zero at the end
 	// Incomplete is set while the partition still lists the orchestrations of an older release.
 	Incomplete bool
 }
@@ -38,13 +38,13 @@ type CountRequest struct {
 	Hub       history.TaskHub
 	Filter    history.Filter
 	By        history.GroupBy
-	After     partition.Position // Next of the answer before; zero: begin
+	After     history.ListPosition // Next of the answer before; zero: begin
 }
 
 // CountAnswer has the next part of a count. The caller adds them up.
 type CountAnswer struct {
 	Groups     map[string]int64
-	Next       partition.Position
+	Next       history.ListPosition
 	Incomplete bool
 }
 

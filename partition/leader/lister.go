@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/background"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -20,9 +21,9 @@ type lister struct {
 	lookAt time.Duration // when the next look at the moving instances begins, by the loop's uptime
 	counts []byte        // where the look goes on in the lengths of all lists; nil: at their end
 	lists  []partition.List
-	after  partition.Position // in the first of lists
-	depth  state.Depth        // where the look ends in each list
-	next   []byte             // the next instance of an older release
+	after  history.ListPosition // in the first of lists
+	depth  state.Depth          // where the look ends in each list
+	next   []byte               // the next instance of an older release
 }
 
 // settleEvery is how often the lister looks at the moving instances.
@@ -83,7 +84,7 @@ func (ls *lister) settlePage() error {
 		ls.nextList()
 		return nil
 	}
-	var page []partition.Position
+	var page []history.ListPosition
 	next, err := ls.state.Page(from, to, func(key, _ []byte) (bool, error) {
 		_, p, err := partition.ParseListKey(key)
 		page = append(page, p)
@@ -113,7 +114,7 @@ func (ls *lister) place() []byte {
 	return from
 }
 
-func (ls *lister) nextList() { ls.lists, ls.after = ls.lists[1:], partition.Position{} }
+func (ls *lister) nextList() { ls.lists, ls.after = ls.lists[1:], history.ListPosition{} }
 
 // settle lists an instance by what it waits for, if it has stood still for long enough.
 func (ls *lister) settle(ref InstanceRef) error {

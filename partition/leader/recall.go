@@ -102,7 +102,7 @@ func (r *recollection) read(part uint32, hub history.TaskHub) error {
 		if list.Listing.Status().Ended() {
 			return true, nil
 		}
-		from, to := partition.ListRange(part, list, partition.Position{})
+		from, to := partition.ListRange(part, list, history.ListPosition{})
 		err := partition.Scan(r.state, from, to, func(key, _ []byte) (bool, error) {
 			_, at, err := partition.ParseListKey(key)
 			if err != nil {

@@ -20,7 +20,7 @@ func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (Reques
 	if kind != history.KindUpdateRequested { // the other names are case-insensitive
 		name = history.EventName(name)
 	}
-	who.ID, who.Direct, who.Receipt = partition.MessageRequest(kind, name, id), !who.Receipt, true
+	who.ID, who.Direct, who.Receipt = history.MessageRequest(kind, name, id), !who.Receipt, true
 	return who, nil
 }
 
@@ -32,7 +32,7 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	switch q.command.(type) {
 	case *startCommand, *raiseCommand, *signalCommand:
 	default:
-		if (update != nil || call != nil) && partition.IsMessageRequest(q.identity.ID) {
+		if (update != nil || call != nil) && history.IsMessageRequest(q.identity.ID) {
 			break
 		}
 		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", ErrInvalid)}
@@ -69,7 +69,7 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		call.answerAgain(l, q, u)
 	case receipt != nil:
 		// The outbox may send this copy again for days, so the receipt must last as long as if the copy had made it.
-		if receipt.Code == codeOK && !q.identity.Direct && partition.IsMessageRequest(q.identity.ID) && sent.After(receipt.Sent) && !sent.After(until) {
+		if receipt.Code == codeOK && !q.identity.Direct && history.IsMessageRequest(q.identity.ID) && sent.After(receipt.Sent) && !sent.After(until) {
 			partition.RenewReceipt(&l.state, in.addr, q.identity.ID, *receipt, sent, l.now, since, until)
 		}
 		l.answer(q, StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
@@ -88,7 +88,7 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 // retriesRun reports whether a later start with a message ID is to replace the run of its receipt, which has not completed.
 func (q *request) retriesRun(r *partition.Record, receipt *partition.Receipt) bool {
 	start, ok := q.command.(*startCommand)
-	return ok && partition.IsMessageRequest(q.identity.ID) && q.identity.Sent.After(receipt.Sent) && receipt.Code == codeOK &&
+	return ok && history.IsMessageRequest(q.identity.ID) && q.identity.Sent.After(receipt.Sent) && receipt.Code == codeOK &&
 		r != nil && r.StartedAs() == receipt.Execution && r.Status.Ended() && r.Status != history.Completed && start.Reuse[r.Status] == Replace
 }
 
@@ -112,7 +112,7 @@ func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.
 func (an *answers) remember(q *request, answer partition.Answer) {
 	if q.identity.Receipt {
 		receipt := partition.Receipt{Sent: q.identity.Sent, Answer: answer}
-		if r, ok := q.command.(*raiseCommand); ok && partition.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
+		if r, ok := q.command.(*raiseCommand); ok && history.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
 			receipt.Sum = partition.EventSum(an.cfg.secret(), an.addressOf(q), answer.Execution, r.Name, r.Data)
 		}
 		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, receipt)

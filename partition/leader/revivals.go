@@ -113,7 +113,7 @@ func (rv *revivals) nextOf(s *quietSweep) (_ *loadedInstance, err error) {
 	if s.from != nil {
 		from = s.from
 	}
-	var found partition.Position
+	var found history.ListPosition
 	s.from, err = rv.state.Page(from, to, func(key, _ []byte) (_ bool, err error) {
 		_, _, found, err = partition.ParseWaitKey(key)
 		return false, err

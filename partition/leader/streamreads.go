@@ -11,7 +11,7 @@ import (
 )
 
 // ErrCursor says that a cursor is no place in the stream.
-var ErrCursor = partition.ErrCursor
+var ErrCursor = history.ErrCursor
 
 // StreamRequest asks for the next items of a stream.
 type StreamRequest struct {

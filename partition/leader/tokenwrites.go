@@ -12,7 +12,7 @@ import (
 )
 
 // ErrIndex says that a [WriteRequest] leaves a gap, or has other items than those stored at its index.
-var ErrIndex = partition.ErrIndex
+var ErrIndex = history.ErrIndex
 
 // WriteRequest adds items of an attempt on a worker of the Durable Task protocol to a stream.
 type WriteRequest struct {

@@ -142,7 +142,7 @@ func (ep *episodes) addTail(in *loadedInstance, rows ...[]byte) {
 }
 
 // addTailPayloads notes the rows of payloads that the open entry writes, after [episodes.addTail].
-func (in *loadedInstance) addTailPayloads(rows []partition.PayloadRow) {
+func (in *loadedInstance) addTailPayloads(rows []history.PayloadRow) {
 	if len(rows) > 0 {
 		in.tail[len(in.tail)-1].payloads = rows
 	}

@@ -111,7 +111,7 @@ func (s *turnSize) add(e history.Event) {
 		s.inline += len(body.Reason)
 	case *history.UpdateCompleted:
 		s.other += partition.InlineBytes(payload + body.Failure.Bytes() + 2*len(body.Name) + 2*len(body.Request))
-		if partition.IsMessageRequest(body.Request) { // it is kept once more
+		if history.IsMessageRequest(body.Request) { // it is kept once more
 			s.other += partition.InlineBytes(payload + body.Failure.Bytes())
 		}
 	}

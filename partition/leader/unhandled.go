@@ -138,7 +138,7 @@ func (p *unhandledPage) readUnread(s partition.Reader) error {
 		Partition: p.req.Partition, Hub: p.req.Hub, Filter: history.Filter{WaitsFor: history.WaitsForUnread.String(), IDPrefix: p.req.Prefix}, MaxRows: maxPageReads,
 	}
 	if p.req.After != "" {
-		search.After = partition.Position{Created: time.Unix(0, int64(p.number)).UTC(), ID: p.req.After}
+		search.After = history.ListPosition{Created: time.Unix(0, int64(p.number)).UTC(), ID: p.req.After}
 	}
 	next, err := search.Find(s, add)
 	if next.ID != "" {

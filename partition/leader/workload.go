@@ -240,7 +240,7 @@ func sampleUnbound(s partition.Reader, p uint32, group workCount, records int) (
 	}
 	unsuspended := group.n
 	for _, stands := range []bool{false, true} {
-		list, _ := partition.ListRange(p, partition.List{Hub: group.work.Hub, Name: name, Listing: partition.ListingOf(history.Suspended, stands)}, partition.Position{})
+		list, _ := partition.ListRange(p, partition.List{Hub: group.work.Hub, Name: name, Listing: partition.ListingOf(history.Suspended, stands)}, history.ListPosition{})
 		value, err := s.Get(partition.TallyKey(list))
 		if err != nil {
 			return 0, since, err

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -58,7 +57,7 @@ func (rs *Runs) Instances(ctx context.Context, q InstancesQuery) (list Instances
 	list.Instances, list.Cursor, list.Incomplete, err = listing[*leader.Instance]{
 		hash: filterHash(q.Hub, q.Filter),
 		compare: func(a, b listPosition) int {
-			return partition.Position{Created: a.at, ID: a.id}.Compare(partition.Position{Created: b.at, ID: b.id})
+			return history.ListPosition{Created: a.at, ID: a.id}.Compare(history.ListPosition{Created: b.at, ID: b.id})
 		},
 		place: func(in *leader.Instance) listPosition { return listPosition{in.Created, in.Ref.ID} },
 		full: func(in *leader.Instance) bool {
@@ -67,7 +66,7 @@ func (rs *Runs) Instances(ctx context.Context, q InstancesQuery) (list Instances
 		},
 		read: func(part uint32, after listPosition, limit int) ([]*leader.Instance, listPosition, bool, error) {
 			page, err := route.Instances.Read(ctx, rs.router, leader.InstancesRequest{
-				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
+				Partition: part, Hub: q.Hub, Filter: q.Filter, After: history.ListPosition{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads, Below: q.below,
 			})
 			return page.Instances, listPosition{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -110,10 +109,10 @@ type rewoundTree struct {
 
 	out       RewindPlan
 	plan      treePlan
-	sum       partition.RewindForecast // its lists have the same bounds as for one instance
-	events    int64                    // that were read
-	read      int                      // of sum.Children
-	unchecked bool                     // a history lacks notes, and no code can replay it; or that of a parent is gone
+	sum       history.RewindForecast // its lists have the same bounds as for one instance
+	events    int64                  // that were read
+	read      int                    // of sum.Children
+	unchecked bool                   // a history lacks notes, and no code can replay it; or that of a parent is gone
 	// These count children by what happens to them.
 	running, purged, refused int
 	firstRefusal             string
@@ -368,7 +367,7 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastReq
 }
 
 // objectionsOf returns the codes of a forecast. That of an instance whose status allows no rewind has no plan.
-func objectionsOf(f partition.RewindForecast) []history.Objection {
+func objectionsOf(f history.RewindForecast) []history.Objection {
 	if f.Plan == nil {
 		return nil
 	}
@@ -398,7 +397,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 		r.Conditional = r.Conditional || conditional
 		sum.Reruns = append(sum.Reruns, r)
 	}
-	room := min(len(one.Children), partition.MaxWantedChildren-len(sum.Children))
+	room := min(len(one.Children), history.MaxWantedChildren-len(sum.Children))
 	for _, c := range one.Children[:room] {
 		c.Conditional = c.Conditional || conditional
 		sum.Children = append(sum.Children, c)

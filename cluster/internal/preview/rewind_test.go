@@ -10,15 +10,14 @@ import (
 	"testing/synctest"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
-	for events, wantReads := range map[int64]int{1: partition.MaxWantedChildren, maxEvents / 200: 199} {
+	for events, wantReads := range map[int64]int{1: history.MaxWantedChildren, maxEvents / 200: 199} {
 		f := leader.Forecast{
 			Instance: leader.Instance{Status: history.Failed, HistoryEvents: events},
-			Rewind:   partition.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]partition.WantedChild, 2)},
+			Rewind:   history.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]history.WantedChild, 2)},
 		}
 		reads := 0
 		p, err := Rewind(t.Context(), f, "", nil, Source{Forecast: func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
@@ -32,9 +31,9 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 }
 
 func failed(id history.InstanceID, p history.Plan, children ...history.InstanceID) leader.Forecast {
-	f := leader.Forecast{Instance: leader.Instance{Ref: leader.InstanceRef{ID: id}, Status: history.Failed}, Rewind: partition.RewindForecast{Plan: &p}}
+	f := leader.Forecast{Instance: leader.Instance{Ref: leader.InstanceRef{ID: id}, Status: history.Failed}, Rewind: history.RewindForecast{Plan: &p}}
 	for _, child := range children {
-		f.Rewind.Children = append(f.Rewind.Children, partition.WantedChild{Parent: id, ID: child, MustExist: true})
+		f.Rewind.Children = append(f.Rewind.Children, history.WantedChild{Parent: id, ID: child, MustExist: true})
 		p.Steps = append(p.Steps, history.PlannedStep{Kind: history.StepChild, Target: child, Fate: history.FateRun, Reason: history.ReasonRewound})
 	}
 	if len(p.Objections) > 0 {

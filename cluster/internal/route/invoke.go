@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -150,10 +149,10 @@ type historyPage struct {
 	Execution   history.ExecutionID
 	Events      []byte
 	NextEpisode int64
-	Stored      []partition.StoredEpisode `msgpack:",omitempty"`
-	QueueAge    history.QueueAge          `msgpack:",omitempty"`
-	Writer      uint64                    `msgpack:",omitempty"`
-	Home        string                    `msgpack:",omitempty"`
+	Stored      []history.StoredEpisode `msgpack:",omitempty"`
+	QueueAge    history.QueueAge        `msgpack:",omitempty"`
+	Writer      uint64                  `msgpack:",omitempty"`
+	Home        string                  `msgpack:",omitempty"`
 }
 
 func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {

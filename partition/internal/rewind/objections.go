@@ -9,9 +9,6 @@ import (
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
-// ErrNotRewindable is wrapped by each refusal of a rewind.
-var ErrNotRewindable = errors.New("the instance cannot be rewound")
-
 // refusal has the codes of objections, and says what they mean here.
 type refusal struct {
 	codes []history.Objection
@@ -20,7 +17,7 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.text }
 
-// Refuse returns an objection. The caller wraps it together with [ErrNotRewindable], or with the error of a fork.
+// Refuse returns an objection. The caller wraps it together with [history.ErrNotRewindable], or with the error of a fork.
 func Refuse(code history.Objection, format string, args ...any) error {
 	return &refusal{[]history.Objection{code}, fmt.Sprintf(format, args...)}
 }
@@ -30,7 +27,7 @@ func NotRewindable(objection error) error {
 	if objection == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrNotRewindable, objection)
+	return fmt.Errorf("%w: %w", history.ErrNotRewindable, objection)
 }
 
 // ObjectionsOf returns the codes of a refusal. One without a code has met a limit.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -43,7 +44,7 @@ func (d *Depth) of(count []byte) *position {
 
 // End returns the first key behind d in a list.
 func (d *Depth) End(p uint32, l partition.List) []byte {
-	prefix, _ := partition.ListRange(p, l, partition.Position{})
+	prefix, _ := partition.ListRange(p, l, history.ListPosition{})
 	return slices.Concat(prefix, *d.of(partition.TallyKey(prefix)), []byte{0})
 }
 

@@ -15,7 +15,7 @@ func TestEachListHasItsDepth(t *testing.T) {
 	const lists = maxKnownTallies + 10
 	row := func(i int) (partition.List, []byte) {
 		l := partition.List{Hub: "h", Name: fmt.Sprint("n", i), Listing: partition.ListingOf(history.Running, false)}
-		key, _ := partition.ListRange(1, l, partition.Position{Created: time.Unix(int64(1e9-i), 0), ID: "a"})
+		key, _ := partition.ListRange(1, l, history.ListPosition{Created: time.Unix(int64(1e9-i), 0), ID: "a"})
 		return l, key
 	}
 	var v View

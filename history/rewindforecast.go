@@ -1,0 +1,59 @@
+package history
+
+import "errors"
+
+// ErrNotRewindable is wrapped by each refusal of a rewind.
+var ErrNotRewindable = errors.New("the instance cannot be rewound")
+
+// RewindForecast is what a rewind would do to one instance.
+type RewindForecast struct {
+	// Activities counts those that run again, and Unclear those among them that may have had their effect.
+	// Reruns are the first [MaxReruns].
+	Activities, Unclear int
+	Reruns              []Rerun
+	// Children are the first [MaxWantedChildren] that the instance wants again, even if the rewind is refused.
+	Children     []WantedChild
+	MoreChildren int
+	// Calls counts the calls of entities that are sent again, and Results the results that stay.
+	Calls, Results int
+	// Undone are the first steps that need a [Undone]. They are set even if the rewind is refused.
+	Undone []UndoneStep `msgpack:",omitempty"`
+	// LacksNotes is set if Go code of an earlier release may have undone steps, or run local activities.
+	LacksNotes bool `msgpack:",omitempty"`
+	// NeedsNotes is set if the rewind is not safe without them.
+	NeedsNotes bool `msgpack:",omitempty"`
+	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
+	// are set even if the rewind is refused.
+	Unrepeatable []string `msgpack:",omitempty"`
+	// NeedsRepeats is set if any check for repeated work refuses the rewind, and repeats are not allowed.
+	NeedsRepeats bool `msgpack:",omitempty"`
+	// Uncancels is set if the run was canceled, and would forget that.
+	Uncancels bool `msgpack:",omitempty"`
+	// QueueAge is set if nothing runs before its queue has taken the instance back.
+	QueueAge QueueAge `msgpack:",omitempty"`
+	// Plan is set even if the rewind is refused. For an instance that still claims its steps, nothing else is set.
+	Plan *Plan `msgpack:",omitempty"`
+}
+
+// MaxWantedChildren is how many children a [RewindForecast] lists.
+const MaxWantedChildren = 1000
+
+// WantedChild is a child that its parent wants again after a rewind.
+type WantedChild struct {
+	Parent, ID  InstanceID
+	Name        string
+	Conditional bool // as in [Rerun]
+	// MustExist is set if it may have run. A new start would repeat its effects.
+	MustExist bool `msgpack:",omitempty"`
+	// Canceled is set if its parent has asked it to end.
+	Canceled bool `msgpack:",omitempty"`
+	// TakenIn is set if it has failed because an ID was taken. That execution of the parent has got
+	// the failure, for the decision TakenTask.
+	TakenIn   ExecutionID `msgpack:",omitempty"`
+	TakenTask int32       `msgpack:",omitempty"`
+}
+
+// WasKeptOutBy reports whether the child never began because of the run that has its ID. parent is that of this run.
+func (c WantedChild) WasKeptOutBy(parent *ParentInstance) bool {
+	return c.TakenIn != "" && parent != nil && (parent.Execution != c.TakenIn || parent.TaskID != c.TakenTask)
+}
