@@ -40,6 +40,13 @@ var ErrOtherRelease = fmt.Errorf("%w in the release that the instance needs", Er
 // ErrCutOff says that a Go worker does not run a step now, because its answer has ended one connection after another.
 var ErrCutOff = errors.New("the answer of the worker does not get through")
 
+// ErrEndsProcess says that an executor does not run code because it may end the process. The instance is parked.
+var ErrEndsProcess = errors.New(reason.EndsProcess.Text())
+
+// ErrSuspect says that code was running when a process ended, and waits until it can run alone. The leader stores
+// its messages, and asks again soon.
+var ErrSuspect = errors.New("the code waits until no other suspect runs")
+
 // ErrNoMemory says that an execution needs more memory than the node has for one. Its instance is parked.
 var ErrNoMemory = errors.New("the execution does not fit into the memory of the node")
 

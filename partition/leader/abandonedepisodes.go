@@ -8,16 +8,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// Errors of an episode that its code has abandoned. Each is also an [ErrNoLocal].
-var (
-	// ErrPanicked parks the instance until another program can continue it.
-	ErrPanicked = contract.ErrPanicked
-	// ErrCodec parks the instance, and the leader tries it again after a pause.
-	ErrCodec = contract.ErrCodec
-	// ErrMismatch parks the instance until another worker of the Durable Task protocol can continue it.
-	ErrMismatch = contract.ErrMismatch
-)
-
 // parkAbandoned parks an instance whose job got an [ErrNoLocal].
 func (pk *parking) parkAbandoned(j *job) error {
 	cause := partition.LocalActivityUnbound

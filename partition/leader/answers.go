@@ -49,11 +49,6 @@ func (an *answers) read(q *request, a partition.Address) (*partition.Answer, err
 	return partition.ReadAnswer(&an.state, a, partition.ByMinute, q.identity.ID, q.identity.Sent)
 }
 
-// AnswerGrace is how long an answer stays after its window has passed, at least and in real time.
-// Until then, a request that is too old still gets its answer. If it is refused as too old within
-// AnswerGrace after it was first sent, no copy of it was executed.
-const AnswerGrace = time.Minute
-
 // newMessage returns the message that a request gives its instance. The request is pending
 // until the message is written or dropped.
 func (an *answers) newMessage(q *request, body history.Body) *message {

@@ -8,15 +8,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// CancelRequest asks the orchestrator of an instance to end. If the instance has ended already, it
-// stays as it is, and the request succeeds.
-type CancelRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Reason   string
-	Identity RequestIdentity
-}
-
 // Cancel asks the orchestrator of an instance to end. It returns when the request is committed. It
 // works even if too many events wait for the instance. Errors: [ErrNotFound], and those of all
 // requests.

@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 )
 
 // Log is the partition's replicated log during one leadership. The leadership begins when
@@ -63,24 +62,6 @@ type Executor interface {
 	ForgetEpoch(partition uint32, epoch uint64)
 }
 
-// ErrUnbound says that at present no node binds the name, or no node binds this version of
-// it. The instance is parked until [Leader.BindingsChanged].
-var ErrUnbound = contract.ErrUnbound
-
-// ErrWithheld is the [ErrUnbound] of a node that has the code, but does not run it yet.
-var ErrWithheld = contract.ErrWithheld
-
-// ErrNoLocal is the [ErrUnbound] of an orchestrator that is bound, but calls a local activity
-// that is not. Other instances of the same orchestrator may still run.
-var ErrNoLocal = contract.ErrNoLocal
-
-// ExecutionKey names an execution within one leadership. An executor must not keep an
-// execution for longer: it may have seen events that were never committed.
-type ExecutionKey = contract.ExecutionKey
-
-// EpisodeRequest asks for one episode.
-type EpisodeRequest = contract.EpisodeRequest
-
 // Workers knows the workers that are connected to any node: those of the Durable Task protocol, and Go workers. The
 // loop calls it, so it must not block.
 type Workers interface {
@@ -110,9 +91,6 @@ type EntityExecutor interface {
 	// later.
 	Operations(ctx context.Context, req EntityRequest) (history.Batch, error)
 }
-
-// EntityRequest asks for a run of operations of one entity.
-type EntityRequest = contract.EntityRequest
 
 // Dispatcher brings attempts of activities to nodes that have the function. It is safe for
 // concurrent use. Results come back through [Leader.Complete].
@@ -152,18 +130,6 @@ var ErrLimited = errors.New("its limits are reached")
 
 // ErrHubLimited is the [ErrLimited] of a task hub.
 var ErrHubLimited = fmt.Errorf("%w: its nodes have used their shares of the task hub's limit (concurrent-activities)", ErrLimited)
-
-// AttemptID names one attempt of one activity.
-type AttemptID = contract.AttemptID
-
-// ActivityTask is one attempt of an activity, ready to run.
-type ActivityTask = contract.ActivityTask
-
-// ActivityResult is how an attempt ended. Failure is nil if it succeeded.
-type ActivityResult = contract.ActivityResult
-
-// Heartbeat says that an attempt still runs.
-type Heartbeat = contract.Heartbeat
 
 // Transport brings messages to the leaders of other partitions, which take them through
 // [Leader.Deliver]. It is safe for concurrent use.

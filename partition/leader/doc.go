@@ -21,7 +21,7 @@
 //
 // Package internal/state reads and caches the rows. The rest is here:
 //
-//   - What a node sees: leader.go, config.go, contracts.go, errors.go
+//   - What a node sees: leader.go, config.go, contracts.go, errors.go, aliases.go
 //   - The loop: loop.go, chores.go, base.go, inputs.go, callbacks.go, misfit.go
 //   - Entries of the log: store.go, entry.go, gather.go, gatherworkers.go, propose.go, release.go, tempo.go,
 //     oversized.go
@@ -56,7 +56,7 @@
 //   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
 //     limiterrequests.go
 //   - Streams: streampublish.go, streamwrites.go, tokenwrites.go, streamreads.go, streamtails.go
-//   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, hublimits.go, space.go
+//   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, space.go
 //   - Deletion: purge.go, purger.go, sweeper.go, retention.go, schedules.go, archives.go, expiry.go, emptyhub.go,
 //     hubdeletion.go, bulkpurges.go
 //   - Backup and restore: cuts.go, freeze.go, pause.go

@@ -7,12 +7,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// EmptyRequest ends or deletes some instances of a task hub in one partition.
-type EmptyRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-}
-
 // EmptySome takes one step towards an empty task hub. It returns when that is committed, with the number of
 // instances that it has ended or deleted. It passes over those that are in use, so 0 does not prove that none
 // is left.

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -11,13 +10,6 @@ import (
 
 // Executors know which code has ended processes, and when it gets its next try. The leader only parks what they
 // refuse, and asks again after [Leader.BindingsChanged]. A refusal costs no replay.
-
-// ErrEndsProcess says that an executor does not run code because it may end the process. The instance is parked.
-var ErrEndsProcess = errors.New(partition.HeldReason)
-
-// ErrSuspect says that code was running when a process ended, and waits until it can run alone. The leader stores
-// its messages, and asks again soon.
-var ErrSuspect = errors.New("the code waits until no other suspect runs")
 
 // endsProcess stands in the row of a held instance, after the programs.
 const endsProcess = "ends the process"

@@ -8,17 +8,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// CallRequest asks an entity to run an operation and to reply. It must have an identity.
-type CallRequest struct {
-	Entity    InstanceRef
-	Operation string
-	Input     history.Payload
-	history.Trace
-	Identity RequestIdentity
-	// MessageID makes all calls with it, and with the same operation, one call, unless that has had no effect.
-	MessageID string `msgpack:",omitempty"`
-}
-
 // Call sends an operation to an entity and waits for its outcome. The operation stands in the same queue as signals.
 // The leader remembers its reply as that of an update: the same request again gets the same reply. If ctx is done
 // first, the operation still runs. Errors: [ErrFull], and those of all requests.

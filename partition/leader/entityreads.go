@@ -9,46 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// EntityStatusRequest reads an entity.
-type EntityStatusRequest struct {
-	Entity InstanceRef
-	State  bool // read its state, too
-}
-
-// Entity describes an entity.
-type Entity struct {
-	Ref      InstanceRef
-	Exists   bool      // it has a state
-	Modified time.Time // when its last run was recorded
-	Backlog  int       // operations and lock requests that wait
-	// LockedBy is the instance whose critical section holds the entity; empty: none.
-	LockedBy history.InstanceID
-	Section  int32           // the decision with which LockedBy began that section
-	State    history.Payload // only if it was asked for
-	// Causes say why its code makes no progress: it is parked or slow, or the disks are full.
-	Causes []history.Cause
-}
-
-// EntitiesRequest lists entities of one partition, in the order of their IDs.
-type EntitiesRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-	Prefix    history.InstanceID // of their IDs; empty: all
-	After     history.InstanceID // Next of the page before; empty: the first page
-	Limit     int                // entities in a page; a page may be shorter
-	State     bool               // read their states, too
-	Transient bool               // list also entities without a state
-	// From and To select the entities that were modified at or after From and before To.
-	// Zero: no bound.
-	From, To time.Time
-}
-
-// EntitiesPage is a page of a list of entities.
-type EntitiesPage struct {
-	Entities []Entity
-	Next     history.InstanceID // After of the next request; empty at the end
-}
-
 // Bounds of one page.
 const (
 	maxPageEntities = 1000

@@ -3,22 +3,10 @@ package leader
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// DismissRequest deletes the signals of an entity that failed up to a time, or the dropped events for the ID of an
-// orchestration. A second copy changes nothing, so it has no identity.
-type DismissRequest struct {
-	Entity InstanceRef
-	Until  time.Time
-	// Checks dismisses the steps to check of an orchestration instead.
-	Checks bool `msgpack:",omitempty"`
-	// Unread dismisses its unread events instead. It needs [history.UnhandledLevel].
-	Unread bool `msgpack:",omitempty"`
-}
 
 // DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
 func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {

@@ -9,38 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// ForecastRequest asks what an action would do to an orchestration.
-type ForecastRequest struct {
-	Instance InstanceRef
-	Action   history.Action
-	Event    string // for [history.Raise]
-	Task     int32  // for [history.RetryNow]
-	NewID    bool   // for [history.Restart]
-	// Child is set if a rewind reaches the instance through its parent.
-	Child *history.WantedChild
-	// Undone, Found and Guard are as in [RewindRequest].
-	Undone history.Undone  `msgpack:",omitempty"`
-	Found  *RewindFindings `msgpack:",omitempty"`
-	Guard  *history.Guard  `msgpack:",omitempty"`
-	// Activity is for [history.Resolve], and selects [Forecast].Failing by name.
-	Activity string `msgpack:",omitempty"`
-}
-
-// Forecast has the facts for a [history.Preview].
-type Forecast struct {
-	Instance Instance
-	// Obstacle is the text of the error that the action would get although the status fits. Empty: none.
-	Obstacle string
-	Begun    bool // its code has run
-	Awaited  bool // its code waits for the event
-	// Activity is the one that would be retried.
-	Activity history.Cause
-	Rewind   history.RewindForecast
-	// Failing are the activities that wait for another attempt, or the first of them if MoreFailing is set.
-	Failing     []int32 `msgpack:",omitempty"`
-	MoreFailing bool    `msgpack:",omitempty"`
-}
-
 // Forecast says what an action would do. It changes nothing, and the loop does not wait for it. The answer is
 // linearizable. Errors: [ErrNotFound], and [ErrExists] if another instance has the ID of the child.
 func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast, err error) {

@@ -3,30 +3,8 @@ package leader
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// ForkRequest starts an instance that begins with a part of another one's history.
-type ForkRequest struct {
-	Instance  InstanceRef         // the new one
-	Execution history.ExecutionID // chosen by the node that took the request
-	Of        history.InstanceID
-	// Past has the episodes with which the fork begins, in stored form.
-	Past     [][]byte
-	Identity RequestIdentity
-	// Payloads are the rows to which Past refers; see [history.StoredEpisode].
-	Payloads []history.PayloadRow `msgpack:",omitempty"`
-	// Refusal is the answer if a limit of the task hub refuses the fork.
-	Refusal *LimitError `msgpack:",omitempty"`
-	// QueueAge, Writer and Home are those of the other instance.
-	QueueAge history.QueueAge `msgpack:",omitempty"`
-	Writer   uint64           `msgpack:",omitempty"`
-	Home     string           `msgpack:",omitempty"`
-	// Scheduled is nil unless the fork belongs to a schedule.
-	Scheduled *contract.Scheduled `msgpack:",omitempty"`
-}
 
 // Fork starts a fork. It returns when that is committed. Errors: [ErrExists], [ErrNotForkable], and
 // those of all requests. A request that was answered before gets the same answer, even without Past.

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,26 +11,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// ErrFrozen: the request was refused because the cluster is frozen, or about to be. It had no effect.
-var ErrFrozen = errors.New("the cluster is frozen, and accepts no change; try again later")
-
 // Unlike a pause, a freeze meets a leader at work. So it removes nothing from memory: attempts wait as if no node had
 // room, and turns as if the disks were full. Each entry stores the state of the freeze, because the next leader may be
 // on a node that has not heard of it.
-
-// FreezeRequest tells a leader how far the freeze of the cluster is.
-type FreezeRequest struct {
-	Partition uint32
-	State     freeze.State
-}
-
-// FreezeAnswer says how far the freeze of a partition is.
-type FreezeAnswer struct {
-	// State is committed. It is that of the request, or a newer one.
-	State freeze.State
-	// WaitsFor names some of the work that must end in this stage. If it is empty, all has ended and is committed.
-	WaitsFor []string
-}
 
 // maxFreezeWaits bounds [FreezeAnswer].WaitsFor.
 const maxFreezeWaits = 3

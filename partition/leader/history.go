@@ -7,34 +7,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// HistoryRequest reads a page of an execution's history.
-type HistoryRequest struct {
-	Instance  InstanceRef
-	Run       Run
-	Execution history.ExecutionID // empty: the current one
-	// FromEpisode is where the page begins. It ends after about 1 MiB.
-	FromEpisode int64
-	// Outline says that the caller needs no payloads. The leader may leave them out.
-	Outline bool `msgpack:",omitempty"`
-	// Stored is like Outline, and also asks for [HistoryPage].Stored.
-	Stored bool `msgpack:",omitempty"`
-	// Earlier allows that Execution is one of [Instance].Earlier.
-	Earlier bool `msgpack:",omitempty"`
-}
-
-// HistoryPage holds the events of whole episodes.
-type HistoryPage struct {
-	Execution   history.ExecutionID
-	Events      []history.Event
-	NextEpisode int64 // where the next page begins; 0: this is the last one
-	// Stored has the same episodes in stored form, if the request has asked for that.
-	Stored []history.StoredEpisode
-	// QueueAge, Writer and Home are those of the run's record, for a fork.
-	QueueAge history.QueueAge `msgpack:",omitempty"`
-	Writer   uint64           `msgpack:",omitempty"`
-	Home     string           `msgpack:",omitempty"`
-}
-
 // historyPageBytes is the size at which a page of history ends.
 const historyPageBytes = 1 << 20
 

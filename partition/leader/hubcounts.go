@@ -7,20 +7,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// HubCount says how many orchestrations a task hub has, and how much it stores.
-type HubCount struct {
-	Open  int64 // have not ended
-	Ended int64
-	// Bytes is the size of all histories, states of entities, failed signals, dropped events, and marks of used IDs.
-	Bytes int64
-}
-
-// HubCountsRequest asks for the counts of a task hub in a partition, or of all if Hub is empty.
-type HubCountsRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-}
-
 // HubCounts counts the orchestrations of task hubs. It reads only counts. The answer is
 // linearizable.
 func (l *Leader) HubCounts(ctx context.Context, req HubCountsRequest) (map[history.TaskHub]HubCount, error) {

@@ -8,14 +8,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// LetFailRequest lets an instance fail that is parked instead: for [ErrPanicked] or [ErrMismatch]. Of an entity,
-// only the operation fails that has panicked.
-type LetFailRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Identity RequestIdentity
-}
-
 // LetFail runs the code of a parked instance again, and does not park it for its failure. It returns when the request
 // is committed. Errors: [ErrNotFound], [ErrStale] if it is not parked for a failure, and those of all requests.
 func (l *Leader) LetFail(ctx context.Context, req LetFailRequest) error {

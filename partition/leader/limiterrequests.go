@@ -11,25 +11,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// LimitersRequest lists the limiters of a task hub that a partition owns.
-type LimitersRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-}
-
-// LimiterRequest asks the owner of a limiter about it.
-type LimiterRequest struct {
-	Hub   history.TaskHub
-	Query history.LimiterQuery
-}
-
-// ChangeLimiterRequest brings the change of an operator to the owner of a limiter.
-type ChangeLimiterRequest struct {
-	Hub      history.TaskHub
-	Change   history.LimiterChange
-	Identity RequestIdentity
-}
-
 // The default and the largest length of a page of keys.
 const limiterKeysPerPage, maxLimiterKeysPerPage = 100, 1000
 

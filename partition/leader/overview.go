@@ -5,24 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// SampleRequest asks for a bounded look at a task hub in one partition.
-type SampleRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-	Records   int // as in [partition.Sample]
-}
-
-// CodeAnswer says which code the open orchestrations of a partition need.
-type CodeAnswer struct {
-	Uses       []history.CodeUse
-	Incomplete bool // as in [InstancesPage]
-}
 
 // Findings looks for instances that need a person. It sees everything that was committed before the call.
 func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partition.Findings, err error) {
@@ -105,13 +91,6 @@ func (l *Leader) CodeInUse(ctx context.Context, req SampleRequest) (a CodeAnswer
 		err = fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return a, err
-}
-
-// ReleasesRequest has the arguments of [partition.Sample.ReleaseRuns].
-type ReleasesRequest struct {
-	Sample SampleRequest
-	Open   int
-	Since  time.Time
 }
 
 // ReleaseRuns says on which releases the runs of a task hub are, and how the newest ones fare.

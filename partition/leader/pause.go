@@ -1,13 +1,6 @@
 package leader
 
-import (
-	"errors"
-
-	"github.com/reprise-run/reprise/history"
-)
-
-// ErrPaused: the request was refused because the cluster is paused. Nothing was done.
-var ErrPaused = errors.New(`the cluster is paused after its restore; nothing runs until "reprise cluster resume"`)
+import "github.com/reprise-run/reprise/history"
 
 // A leader can only begin paused. Then it has no attempt, timer or episode in memory, and only chores would
 // load or start one. So a pause is a shorter list of chores, and the refusal of requests. The exception is a child

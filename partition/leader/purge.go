@@ -9,24 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// PurgeRequest deletes an orchestration that has ended, or an entity. It has an identity, like other
-// requests, but its own answer is remembered without the name of the instance.
-type PurgeRequest struct {
-	Instance InstanceRef
-	Run      Run
-	// Parent is set for a sub-orchestration. An instance that is none of this parent stays.
-	Parent history.InstanceID `msgpack:",omitempty"`
-	// Below is how many instances the caller has purged because they belong to this one. The answer
-	// counts them.
-	Below    int64
-	Identity RequestIdentity
-}
-
-// IsChild reports whether the request is for an instance with this parent.
-func (r *PurgeRequest) IsChild(parent *history.ParentInstance) bool {
-	return r.Parent == "" || parent != nil && parent.Instance == r.Parent
-}
-
 // Purge deletes an orchestration that has ended, or an entity that is not in use: all its rows, and the
 // answers to its requests. It returns when that is committed, with the number of purged instances. Errors:
 // [ErrNotFound], [ErrNotEnded], and those of all requests.

@@ -7,27 +7,8 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// QueryRequest asks an orchestration a question. It changes nothing.
-type QueryRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Name     string
-	Input    history.Payload
-}
-
-// QueryAnswer is the answer of the orchestration's code. Failure is set if it refuses.
-type QueryAnswer = contract.QueryAnswer
-
-// ErrNoHandler says that an orchestration does not handle a query or an update, or cannot answer
-// queries: it has not begun, or it has ended and its history is too long for a replay.
-var ErrNoHandler = contract.ErrNoHandler
-
-// Inquiry is a query for an [Executor].
-type Inquiry = contract.Inquiry
 
 const (
 	// maxWaitingQueries bounds the queries of one instance that wait.

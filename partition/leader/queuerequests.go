@@ -10,23 +10,11 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// QueueOwnerRef returns what chooses the partition that owns a queue.
-func QueueOwnerRef(hub history.TaskHub, queue string) InstanceRef {
-	return InstanceRef{hub, history.QueueOwner(queue)}
-}
-
 // unknownQueueError is an [ErrNotFound] that speaks of a queue.
 type unknownQueueError string
 
 func (e unknownQueueError) Error() string { return fmt.Sprintf("there is no queue %q", string(e)) }
 func (unknownQueueError) Unwrap() error   { return ErrNotFound }
-
-// ChangeQueueRequest changes a queue that the partition owns.
-type ChangeQueueRequest struct {
-	Hub      history.TaskHub
-	Change   history.QueueChange
-	Identity RequestIdentity
-}
 
 // ChangeQueue returns the queue when the change is committed. Of a deleted one it returns only the name. Errors:
 // [ErrNotFound], [ErrInvalid].
@@ -65,12 +53,6 @@ func (r *changeQueueCommand) do(l *loop, q *request, _ *loadedInstance) error {
 	}
 	l.answers.conclude(q, StartAnswer{}, nil)
 	return l.queueOwners.carryOut(a, effects)
-}
-
-// QueueRequest reads a queue that the partition owns.
-type QueueRequest struct {
-	Hub   history.TaskHub
-	Query history.QueueQuery
 }
 
 // How long each list of a [history.QueueDetail] is by default, and at most.
@@ -116,19 +98,6 @@ func validateQueueKey(hub history.TaskHub, queue, key string) error {
 	return nil
 }
 
-// QueuesRequest lists the queues of a task hub that one partition owns.
-type QueuesRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-	After     string // Next of the page before; empty: the first page
-}
-
-// QueuesPage has queues in no useful order.
-type QueuesPage struct {
-	Queues []history.QueueState
-	Next   string // After of the next request; empty at the end
-}
-
 // Queues lists queues. It sees everything that was committed before the call.
 func (l *Leader) Queues(ctx context.Context, req QueuesRequest) (page QueuesPage, err error) {
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
@@ -157,22 +126,6 @@ func (l *Leader) OwnedQueues(most int) (all []partition.ListedQueue, err error) 
 		})
 	})
 	return all[:min(len(all), most)], err
-}
-
-// PositionRequest asks the owner of a queue why an instance has no place.
-type PositionRequest struct {
-	Instance   InstanceRef
-	Queue, Key string
-	// Age asks instead whether a run of that age could come back.
-	Age history.QueueAge `msgpack:",omitempty"`
-}
-
-// PositionAnswer has no state if nothing keeps the instance waiting, or the owner has not learned of it.
-type PositionAnswer struct {
-	Position history.QueuePosition
-	State    history.CauseState
-	// Refusal says why a run of the requested age cannot come back.
-	Refusal string `msgpack:",omitempty"`
 }
 
 // QueuePosition sees everything that was committed before the call.

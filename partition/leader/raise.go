@@ -8,20 +8,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// RaiseRequest sends an external event to an instance.
-type RaiseRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Name     string
-	Data     history.Payload
-	Tags     map[string]string `msgpack:",omitempty"`
-	history.Trace
-	Identity RequestIdentity
-	// RefuseEnded makes the request fail with [ErrEnded] if the instance has ended. Otherwise the
-	// event is dropped, and the request succeeds.
-	RefuseEnded bool
-}
-
 // Raise sends an external event. It returns when the event is committed. Errors: [ErrNotFound],
 // [ErrFull], [ErrInvalid] if it is encrypted and for a worker, and those of all requests.
 func (l *Leader) Raise(ctx context.Context, req RaiseRequest) error {

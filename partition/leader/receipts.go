@@ -11,19 +11,6 @@ import (
 // maxAheadOfClock is how far ahead of the partition's clock a request with a receipt may have been first sent.
 const maxAheadOfClock = 24 * time.Hour
 
-// OfMessage returns the identity for an event, an update, a signal or a call to which its sender has given an ID. All its copies
-// have the same receipt.
-func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (RequestIdentity, error) {
-	if err := history.ValidateMessageID(id); err != nil {
-		return who, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	if kind != history.KindUpdateRequested { // the other names are case-insensitive
-		name = history.EventName(name)
-	}
-	who.ID, who.Direct, who.Receipt = history.MessageRequest(kind, name, id), !who.Receipt, true
-	return who, nil
-}
-
 // knownByReceipt is [request.known] for a request with a receipt. A restore does not make it too old: the backup has
 // the receipts for exactly the effects that it has.
 func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {

@@ -10,29 +10,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// PendingActivity names a pending activity of an instance. TaskID is the number of its TaskScheduled
-// event. With [history.NoID], it names code that is held because it may end the process.
-type PendingActivity struct {
-	Instance InstanceRef
-	Run      Run
-	TaskID   int32
-}
-
-// RetryNowRequest lets the next attempt of an activity begin now, and not after its back-off.
-type RetryNowRequest struct {
-	Activity PendingActivity
-	Identity RequestIdentity
-}
-
-// ResolveRequest ends a pending activity by hand, wherever it is. A failure is final: the retry
-// policy does not apply.
-type ResolveRequest struct {
-	Activity PendingActivity
-	Result   history.Payload
-	Failure  *history.Failure // nil: the activity succeeded
-	Identity RequestIdentity
-}
-
 // RetryNow ends the back-off of an activity, and any hold of it or its name. It returns when that is committed. Errors:
 // [ErrNotFound], an [ErrStale] that says what the activity does if it is not in a back-off, and
 // those of all requests.

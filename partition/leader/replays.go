@@ -5,12 +5,8 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// ErrNoMemory says that an execution needs more memory than the node has for one. Its instance is parked.
-var ErrNoMemory = contract.ErrNoMemory
 
 // How many copies of a payload are in memory at the same time.
 const (

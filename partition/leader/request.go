@@ -4,46 +4,7 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/reprise-run/reprise/history"
 )
-
-// InstanceRef names an instance.
-type InstanceRef struct {
-	Hub history.TaskHub
-	ID  history.InstanceID
-}
-
-// String returns the task hub and the ID, as logs and errors show them.
-func (r InstanceRef) String() string { return string(r.Hub) + "/" + string(r.ID) }
-
-// Run is the execution with which an instance was started. It names the instance from that start
-// to the end, also when it continues as new. A request with a Run fails with [ErrReplaced] if
-// another start has replaced the instance. The zero value is whatever instance has the ID.
-type Run history.ExecutionID
-
-// Check returns [ErrReplaced] if the instance was started as another execution.
-func (r Run) Check(startedAs history.ExecutionID) error {
-	if r == "" || r == Run(startedAs) {
-		return nil
-	}
-	return ErrReplaced
-}
-
-// RequestIdentity makes a request take effect exactly once, however often it is sent, for as long
-// as the leader remembers its answer; see [Limits.AnswerWindow]. A request with the zero value
-// takes effect each time.
-type RequestIdentity struct {
-	ID   string
-	Sent time.Time // when the caller first sent it
-	// Receipt makes the leader remember the answer for [history.ReceiptAge], also after a purge. Only starts, events,
-	// signals and messages with an ID can have it.
-	Receipt bool `msgpack:",omitempty"`
-	// Direct is set if the receipt is only for a message ID: the sender waits for the answer, unlike that of an outbox.
-	Direct bool `msgpack:",omitempty"`
-	// ByActivity is set if a running activity sends the request. A freeze accepts it until all activities have ended.
-	ByActivity bool `msgpack:",omitempty"`
-}
 
 // request is a command for an instance, on its way through the loop until its caller has an
 // answer.

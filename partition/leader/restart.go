@@ -9,12 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// OriginRequest asks how an instance was started.
-type OriginRequest struct {
-	Instance InstanceRef
-	Run      Run
-}
-
 // Origin returns a request that starts an instance again: with the same name, version, input, tags and
 // timeout, and without a parent. If the instance has continued as new, that is the start of its
 // present execution. The caller adds an execution ID and an identity. The answer is linearizable.

@@ -12,29 +12,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// RewindRequest lets an instance that has failed run on from before its failure.
-type RewindRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Reason   string
-	Identity RequestIdentity
-	// Undone says what happens to steps that a saga has undone, also in sub-orchestrations.
-	Undone history.Undone `msgpack:",omitempty"`
-	// Found is set by the node that takes the request.
-	Found *RewindFindings `msgpack:",omitempty"`
-	// Guard has the decisions of the operator; nil: none. An instance that still claims its steps gets them, too.
-	Guard *history.Guard `msgpack:",omitempty"`
-}
-
-// RewindFindings is what a leader cannot find out in its loop.
-type RewindFindings struct {
-	Execution history.ExecutionID // that was looked at
-	Notes     history.Notes       // those that its history lacks
-	Refusal   string              // because of another instance, or of its queue
-	// Scheduled says that the schedule of the run must hear of the rewind.
-	Scheduled bool `msgpack:",omitempty"`
-}
-
 // findingsAbout returns the findings, unless the instance has run since.
 func findingsAbout(f *RewindFindings, rec *partition.Record) RewindFindings {
 	if f == nil || f.Execution != rec.Execution {
@@ -165,9 +142,6 @@ func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
 	ep.instances.requestTurn(in)
 	return nil
 }
-
-// RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.
-func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history.Completed }
 
 // deliverRewind gives an instance the message that its parent was rewound and wants it again. If the
 // instance has completed, the parent gets the result once more. If it has failed, it is rewound too. If

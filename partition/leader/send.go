@@ -9,23 +9,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// SendRequest sends an event or an update to the open run of an instance, or else to a new one.
-type SendRequest struct {
-	// Start also has the instance, the trace and the identity of the message. Its policy may only replace an
-	// instance that has ended. Nil replaces none.
-	Start  StartRequest
-	Update bool // false: it is an event
-	Name   string
-	Data   history.Payload
-	Tags   map[string]string `msgpack:",omitempty"` // of the message
-}
-
-// SendAnswer says which run has got the message. Started is set only for events.
-type SendAnswer struct {
-	Run   StartAnswer
-	Reply UpdateReply
-}
-
 // Send returns when the event is committed, or the update has its reply. Errors: [ErrExists] if the instance has ended
 // and must not be replaced, and those of [Leader.Start], [Leader.Raise] and [Leader.Update].
 func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err error) {

@@ -4,25 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
-
-// SignalRequest sends an operation to an entity without waiting for a result. If the entity
-// does not exist, its first operation creates it.
-type SignalRequest struct {
-	Entity    InstanceRef
-	Operation string
-	Input     history.Payload
-	// ScheduledTime is the earliest time at which the operation runs; zero or past: at once.
-	ScheduledTime time.Time
-	history.Trace
-	Identity RequestIdentity
-	// OnlyRepeat sends nothing. The request gets the answer of an earlier one with its identity, or
-	// [ErrNotFound].
-	OnlyRepeat bool `msgpack:",omitempty"`
-}
 
 // Signal sends an operation to an entity. It returns when the operation is committed. Errors:
 // [ErrFull], and those of all requests. As in Durable Functions, the operation may have no name.

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -22,9 +21,6 @@ const (
 	// because the work for them is done.
 	NoSpace
 )
-
-// ErrNoSpace: the request was refused because the disks are nearly full. Nothing was done.
-var ErrNoSpace = errors.New("too little space on the disks of the cluster")
 
 // spacePause is how often the loop looks for space.
 const spacePause = 100 * time.Millisecond

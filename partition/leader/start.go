@@ -6,72 +6,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
-
-// StartRequest starts an orchestration.
-type StartRequest struct {
-	Instance  InstanceRef
-	Execution history.ExecutionID // chosen by the node that took the request
-	Name      string
-	Version   string
-	Input     history.Payload
-	// ScheduledStart is when the first episode may run. Zero, or a time in the past: at once.
-	ScheduledStart time.Time
-	// Timeout is how long after its start the orchestration is canceled if it has not ended. 0:
-	// never.
-	Timeout time.Duration
-	Reuse   ReusePolicy // nil refuses each existing instance
-	Tags    map[string]string
-	history.Trace
-	Identity RequestIdentity
-	// Replaces is the run that the start may replace; see [Run]. If it is not there any more, nothing is
-	// started. Empty: any run, or none.
-	Replaces Run
-	// Refusal is the answer if the leader would start something: a limit of the task hub refuses it.
-	Refusal *LimitError `msgpack:",omitempty"`
-	// Queue is where the run needs a place. Nil: where its tags say, or nowhere.
-	Queue *history.QueueEntry `msgpack:",omitempty"`
-	// Prepared is [history.QueueMessage].Prepared.
-	Prepared int64 `msgpack:",omitempty"`
-	// SameOrchestrator refuses the start with [ErrOtherOrchestrator] if the ID belongs to an instance with another
-	// name, whatever Reuse says.
-	SameOrchestrator bool `msgpack:",omitempty"`
-	// Scheduled is nil unless this restarts a run of a schedule.
-	Scheduled *contract.Scheduled `msgpack:",omitempty"`
-	// RandomID says that the ID was generated for this start, so a purge need not remember it.
-	RandomID bool `msgpack:",omitempty"`
-	// InputDigest is set by a client whose codec may encode equal values differently. With SameOrchestrator, a start that
-	// would use a run with another input fails with [ErrOtherInput].
-	InputDigest history.InputDigest `msgpack:",omitempty"`
-}
-
-// StartAnswer says with which execution the instance was started: the [Run].
-type StartAnswer struct {
-	Execution history.ExecutionID
-	Started   bool // false: the reuse policy kept the existing instance
-}
-
-// ReuseAction says what a start does if an instance with the ID exists.
-type ReuseAction uint8
-
-// The reuse actions.
-const (
-	Refuse       ReuseAction = iota // fail with ErrExists
-	KeepExisting                    // start nothing; the existing instance is the answer
-	Replace                         // start a new instance; one that still runs is terminated first, with its children
-)
-
-// ReusePolicy maps the status of an existing instance to what a start does. A status that is not
-// in the map means Refuse.
-type ReusePolicy map[history.Status]ReuseAction
-
-// DefaultReuse replaces an instance that has ended, and refuses to replace one that has not. It is
-// the policy of a restart, and of a start that asks to replace an ended run.
-func DefaultReuse() ReusePolicy {
-	return ReusePolicy{history.Completed: Replace, history.Failed: Replace, history.Canceled: Replace, history.Terminated: Replace}
-}
 
 // Start starts an orchestration. It returns when the start is committed.
 func (l *Leader) Start(ctx context.Context, req StartRequest) (StartAnswer, error) {

@@ -10,37 +10,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// ErrCursor says that a cursor is no place in the stream.
-var ErrCursor = history.ErrCursor
-
-// StreamRequest asks for the next items of a stream.
-type StreamRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Stream   string
-	After    history.StreamCursor
-	// FinalOnly leaves out retractions, and stops before the first item that may still be retracted.
-	FinalOnly bool
-	// Wait makes the call return only with items, or at the end of the stream.
-	Wait bool
-	// Epoch is that of the page before, or 0.
-	Epoch uint64
-}
-
-// StreamPage is a part of a stream. Its size is bounded.
-type StreamPage struct {
-	Items []history.StreamItem
-	// Next is where to go on. It is also past the items that were skipped.
-	Next history.StreamCursor
-	// More says that the page is full: there may be more to read at once.
-	More bool
-	// Ended says that the instance has ended, and that nothing follows this page.
-	Ended bool
-	// Epoch and Run go into the next request.
-	Epoch uint64
-	Run   Run
-}
-
 // ReadStream returns the committed items behind a cursor. A stream that nothing has written to is empty. The entry
 // that changes the stream wakes a call that waits. Between two calls, the leader keeps nothing for a reader.
 //
@@ -143,12 +112,6 @@ func (rd *readers) streamsApplied(v *view, e *entry, stats *Stats) error {
 	}
 	rd.streams.tellOwners(e.Keys, partition.StreamOwner)
 	return nil
-}
-
-// StreamsRequest asks for the streams of an instance.
-type StreamsRequest struct {
-	Instance InstanceRef
-	Run      Run
 }
 
 // Streams returns the streams of an instance, by name. The answer is linearizable. Errors: [ErrNotFound], [ErrReplaced],

@@ -7,22 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
-)
-
-// Writes are the items that an attempt has written to streams while it runs.
-type Writes = contract.Writes
-
-// WriteVerdict is the answer to [Writes].
-type WriteVerdict = contract.WriteVerdict
-
-// The answers to [Writes].
-const (
-	WriteAgain    = contract.WriteAgain    // nothing was stored; send it again later
-	WriteStored   = contract.WriteStored   // all of it is committed
-	WriteUnwanted = contract.WriteUnwanted // the attempt is not wanted any more
-	WriteFull     = contract.WriteFull     // the attempt has exceeded a limit of streams, and fails
 )
 
 const (

@@ -10,27 +10,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// SuspendRequest keeps the code of an instance from running until a [ResumeRequest]. An instance that
-// has ended stays as it is, and the request succeeds. One that is suspended itself already keeps its reason.
-type SuspendRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Reason   string
-	Identity RequestIdentity
-	// Recurse also suspends the children that it waits for, at any depth, soon after the answer. It needs
-	// [history.FamilyLevel].
-	Recurse bool `msgpack:",omitempty"`
-}
-
-// ResumeRequest ends the suspension of an instance, also for the children that it covers. Each of them runs again
-// unless another suspension holds it. An instance that is not suspended stays as it is, and the request succeeds.
-type ResumeRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Reason   string
-	Identity RequestIdentity
-}
-
 // Suspend suspends an instance. Once it has returned, no decision of the code is recorded. Messages
 // wait meanwhile: events, updates, results of activities, timers that are due, and a request to
 // cancel it. Attempts of activities that run go on, but no other attempt begins. Queries are answered.

@@ -9,19 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// TerminateRequest ends an instance without running its code. If the instance has ended
-// already, it stays as it is, and the request succeeds.
-type TerminateRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Reason   history.Payload
-	Recurse  bool // end its children, too
-	Identity RequestIdentity
-	// Strict fails with [ErrEnded] if the instance has ended. It also leaves an instance alone that is in a
-	// critical section, and fails with [ErrNotEnded].
-	Strict bool `msgpack:",omitempty"`
-}
-
 // Terminate ends an instance. It returns when the end is committed. With Recurse, it returns which run has ended. A
 // repeated request returns the same one, even if another start has replaced it since.
 func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) (Run, error) {

@@ -9,20 +9,6 @@ import (
 	"github.com/reprise-run/reprise/timeline"
 )
 
-// TimelineRequest reads the timeline of an execution.
-type TimelineRequest struct {
-	Instance  InstanceRef
-	Query     timeline.Query
-	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one
-}
-
-// LinesRequest reads a page of an execution's history, as lines for people.
-type LinesRequest struct {
-	Instance  InstanceRef
-	Query     timeline.LineQuery
-	Execution history.ExecutionID `msgpack:",omitempty"` // empty: the current one
-}
-
 // Timeline reads the whole history, and what is pending. The answer is linearizable. Errors: [ErrNotFound].
 func (l *Leader) Timeline(ctx context.Context, req TimelineRequest) (t timeline.Timeline, err error) {
 	err = l.loop.readers.readExecution(ctx, req.Instance, req.Execution, func(x executionReader) error {

@@ -10,21 +10,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// CompleteRequest completes an attempt of an activity by its token. If it says that the attempt
-// has failed, the activity's retry policy decides what follows.
-type CompleteRequest struct {
-	Token    history.AttemptToken
-	Result   history.Payload
-	Failure  *history.Failure // nil: the attempt succeeded
-	Identity RequestIdentity
-}
-
-// HeartbeatRequest says that an attempt with a token is still being worked on.
-type HeartbeatRequest struct {
-	Token    history.AttemptToken
-	Progress history.Payload // nil: what was saved before stays
-}
-
 // CompleteByToken completes an attempt of an activity by its token. It returns when that is
 // committed. Errors: [ErrStale] if the attempt is no longer needed, and those of all requests.
 func (l *Leader) CompleteByToken(ctx context.Context, req CompleteRequest) error {

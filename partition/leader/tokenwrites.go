@@ -11,18 +11,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// ErrIndex says that a [WriteRequest] leaves a gap, or has other items than those stored at its index.
-var ErrIndex = history.ErrIndex
-
-// WriteRequest adds items of an attempt on a worker of the Durable Task protocol to a stream.
-type WriteRequest struct {
-	Token  history.AttemptToken
-	Stream string
-	// Index is how many items the attempt has written before, to all its streams. So a second copy adds nothing.
-	Index int64
-	Items []history.Payload
-}
-
 func writtenBy(r WriteRequest) history.Written {
 	return history.Written{Streams: []history.StreamWrite{{Stream: r.Stream, First: r.Index, Items: r.Items}}}
 }

@@ -12,28 +12,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// FailedSignalsRequest lists the failed signals of one partition, in the order of their entities' IDs.
-type FailedSignalsRequest struct {
-	Partition uint32
-	Hub       history.TaskHub
-	Prefix    history.InstanceID // of the IDs; empty: all
-	After     history.InstanceID // Next of the page before; empty: the first page
-	// Events lists the dropped events instead.
-	Events bool `msgpack:",omitempty"`
-	// Unread lists the unread events of ended runs instead, the newest run first. It needs [history.UnhandledLevel].
-	Unread bool `msgpack:",omitempty"`
-	// Exact says that Prefix is a whole ID. Release 0.6 ignores it.
-	Exact bool `msgpack:",omitempty"`
-}
-
-// FailedSignalsPage has signals of some entities; those of one entity the newest first.
-type FailedSignalsPage struct {
-	Signals []history.FailedSignal
-	// Next is After of the next request; empty at the end. It is an ID, and may go on with a zero byte and a number: that of
-	// the next signal of this entity, or the time at which the run was created.
-	Next history.InstanceID
-}
-
 // failedPerPage is the length from which a page takes no more than it must.
 const failedPerPage = 100
 

@@ -10,26 +10,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// UpdateRequest asks an orchestrator to do something and to reply. It must have an identity.
-type UpdateRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Name     string
-	Input    history.Payload
-	Tags     map[string]string `msgpack:",omitempty"`
-	Identity RequestIdentity
-}
-
-// UpdateReply is what the orchestrator replied. A failure has the type
-// [history.FailureNoHandler] if the orchestrator does not handle the update, and
-// [history.FailureEnded] if the orchestration ended without a reply.
-type UpdateReply struct {
-	Result  history.Payload
-	Failure *history.Failure
-	// Refused is set if the update had no effect, and no rewind delivers it.
-	Refused bool
-}
-
 // Update sends an update to an instance and waits for the reply. The leader remembers replies
 // as it remembers answers: the same request again gets the same reply. If ctx is done first,
 // the update goes on. Errors: [ErrNotFound], [ErrFull], and those of all requests.

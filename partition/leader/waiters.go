@@ -9,16 +9,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// WaitRequest waits until an instance has begun, or until it has ended.
-type WaitRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Ended    bool // false: until it is no longer Pending
-	Payloads bool
-	// OrSuspended also ends a wait for the start if the instance is suspended before it has begun.
-	OrSuspended bool `msgpack:",omitempty"`
-}
-
 // Wait returns when the instance has the status that the request waits for. The entry that
 // changes the status wakes the waiter; there is no polling.
 func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {

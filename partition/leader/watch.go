@@ -14,27 +14,6 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// WatchRequest waits until an instance differs from what the caller has seen: its status,
-// custom status, execution, tags, a request to end it, or what it waits for.
-type WatchRequest struct {
-	Instance InstanceRef
-	Run      Run
-	Seen     Seen
-}
-
-// Seen is what a watcher has seen last of an instance. The zero value is nothing.
-type Seen struct {
-	Epoch uint64 // of the leadership that showed it
-	Sum   uint64 // a hash of what was shown
-}
-
-// WatchAnswer is the newest committed state of an instance. It has the custom status and, at the
-// end, the output and the failure, but no input.
-type WatchAnswer struct {
-	Instance Instance
-	Seen     Seen
-}
-
 // Watch returns when the instance differs from what was seen, or has ended. The entry that
 // changes the instance wakes the watcher; there is no polling.
 //
