@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,155 +14,134 @@ import (
 	"google.golang.org/grpc/status"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 )
 
-// Errors of calls. Test for them with errors.Is.
+// Errors of calls. Test for them with errors.Is, or decide by [api.CodeOf].
 var (
 	// ErrRefused: the cluster refused the request, and the client does not repeat it. All
 	// errors up to ErrNotSupported are also ErrRefused. After ErrFull, ErrNoSpace, ErrLimited,
 	// ErrShed, [ErrPaused] and [reprise.ErrQueueFull], the same request can succeed later.
-	ErrRefused = errors.New("refused")
+	ErrRefused = api.Errorf(api.CodeRefused, "refused")
 	// ErrExists: an instance has the ID, live or ended. Nothing was started. The error is an
 	// *[ExistsError] if the instance could be read. See [StartOnce] and [ReplaceExisting].
-	ErrExists = fmt.Errorf("%w: the instance ID is taken", ErrRefused)
+	ErrExists = api.Errorf(api.CodeExists, "%w: the instance ID is taken", ErrRefused)
 	// ErrOtherOrchestrator: the ID of [StartOnce] belongs to a run of another orchestrator. Nothing was started or
 	// sent. It is also ErrExists.
-	ErrOtherOrchestrator = fmt.Errorf("%w by another orchestrator", ErrExists)
+	ErrOtherOrchestrator = api.Errorf(api.CodeOtherOrchestrator, "%w by another orchestrator", ErrExists)
 	// ErrOtherInput: the ID of [StartOnce] belongs to a run with another input. Nothing was started. It is also ErrExists.
-	ErrOtherInput = fmt.Errorf("%w by a run with another input", ErrExists)
+	ErrOtherInput = api.Errorf(api.CodeOtherInput, "%w by a run with another input", ErrExists)
 	// ErrAlreadyRan: a run with the ID has ended, and retention has deleted it with its result. Nothing was started or
 	// sent. It is also ErrExists. [Client.Purge] frees the ID.
-	ErrAlreadyRan = fmt.Errorf("%w by a run that retention has deleted", ErrExists)
+	ErrAlreadyRan = api.Errorf(api.CodeAlreadyRan, "%w by a run that retention has deleted", ErrExists)
 	// ErrInvalid: the request is not valid.
-	ErrInvalid = fmt.Errorf("%w: invalid request", ErrRefused)
+	ErrInvalid = api.Errorf(api.CodeInvalid, "%w: invalid request", ErrRefused)
 	// ErrTooLarge: a payload is over the limit.
-	ErrTooLarge = fmt.Errorf("%w: payload is too large", ErrRefused)
+	ErrTooLarge = api.Errorf(api.CodeTooLarge, "%w: payload is too large", ErrRefused)
 	// ErrExpired: the call was repeated for so long that the cluster does not remember
 	// whether it did it, or the caller lost the right meanwhile. An earlier attempt may have done
 	// it; the last one did not.
-	ErrExpired = fmt.Errorf("%w: outcome unknown", ErrRefused)
+	ErrExpired = api.Errorf(api.CodeRequestExpired, "%w: outcome unknown", ErrRefused)
 	// ErrFull: too many events or operations wait for the instance. Nothing was sent. Try
 	// again later.
-	ErrFull = fmt.Errorf("%w: too many events", ErrRefused)
+	ErrFull = api.Errorf(api.CodeFull, "%w: too many events", ErrRefused)
 	// ErrNoSpace: the disks of the cluster are nearly full. Nothing was done. "reprise cluster" shows
 	// the free space.
-	ErrNoSpace = fmt.Errorf("%w: disk nearly full", ErrRefused)
+	ErrNoSpace = api.Errorf(api.CodeNoSpace, "%w: disk nearly full", ErrRefused)
 	// ErrLimited: a limit of the task hub refused the start. Nothing was done. The error is a
 	// *[LimitedError], which says when to try again. The client does not try again by itself.
-	ErrLimited = fmt.Errorf("%w: limit of the task hub", ErrRefused)
+	ErrLimited = api.Errorf(api.CodeLimited, "%w: limit of the task hub", ErrRefused)
 	// ErrShed: the cluster is close to overload, and the read was [Dispensable]. Try again later.
-	ErrShed = fmt.Errorf("%w: the cluster is busy", ErrRefused)
+	ErrShed = api.Errorf(api.CodeShed, "%w: the cluster is busy", ErrRefused)
 	// ErrNoHandler: the orchestration has no handler for the query or the update. The text
 	// lists those that it has.
-	ErrNoHandler = fmt.Errorf("%w: nothing handles it", ErrRefused)
+	ErrNoHandler = api.Errorf(api.CodeNoHandler, "%w: nothing handles it", ErrRefused)
 	// ErrReplaced: another start has replaced the instance that the [Handle] refers to.
 	// Nothing was done.
-	ErrReplaced = fmt.Errorf("%w: another start has replaced the instance", ErrRefused)
+	ErrReplaced = api.Errorf(api.CodeReplaced, "%w: another start has replaced the instance", ErrRefused)
 	// ErrEnded: the orchestration has ended. An update may have had an effect, or have one
 	// after a rewind, unless the error is also ErrNotTaken.
-	ErrEnded = fmt.Errorf("%w: the orchestration has ended", ErrRefused)
+	ErrEnded = api.Errorf(api.CodeNoReply, "%w: the orchestration has ended", ErrRefused)
 	// ErrNotTaken: the orchestration ended before it took the event or the update, so that
 	// had no effect. No rewind delivers it.
-	ErrNotTaken = fmt.Errorf("%w: nothing was done", ErrEnded)
+	ErrNotTaken = api.Errorf(api.CodeEnded, "%w: nothing was done", ErrEnded)
 	// ErrNotEnded: the orchestration has not ended, or the entity is in use. Nothing was done.
-	ErrNotEnded = fmt.Errorf("%w: it has not ended", ErrRefused)
+	ErrNotEnded = api.Errorf(api.CodeNotEnded, "%w: it has not ended", ErrRefused)
 	// ErrUnbound: no node has code for the orchestration.
-	ErrUnbound = fmt.Errorf("%w: no code for it", ErrRefused)
+	ErrUnbound = api.Errorf(api.CodeUnbound, "%w: no code for it", ErrRefused)
 	// ErrStale: the token belongs to an old attempt. The activity has finished, was canceled,
 	// or has a newer attempt.
-	ErrStale = fmt.Errorf("%w: the attempt is not wanted any more", ErrRefused)
+	ErrStale = api.Errorf(api.CodeStale, "%w: the attempt is not wanted any more", ErrRefused)
 	// ErrCutGone: the nodes no longer hold the state for a backup, for example because one was
 	// restarted. Begin a new cut.
-	ErrCutGone = fmt.Errorf("%w: the state for the backup is gone", ErrRefused)
+	ErrCutGone = api.Errorf(api.CodeCutGone, "%w: the state for the backup is gone", ErrRefused)
 	// ErrCursor: the cursor is no place in this stream. It is malformed or of another stream, the instance was
 	// replaced, or a restore went back behind it. Forget the items, and read from the beginning.
-	ErrCursor = fmt.Errorf("%w: the cursor does not belong to this stream", ErrRefused)
+	ErrCursor = api.Errorf(api.CodeCursor, "%w: the cursor does not belong to this stream", ErrRefused)
 	// ErrUnconfirmed: more instances match the filter of a job than the caller has confirmed. Nothing was
 	// done.
-	ErrUnconfirmed = fmt.Errorf("%w: not confirmed", ErrRefused)
+	ErrUnconfirmed = api.Errorf(api.CodeUnconfirmed, "%w: not confirmed", ErrRefused)
 	// ErrUnauthenticated: the cluster does not know who the caller is. It needs a token or a client
 	// certificate that the access file of the nodes has.
-	ErrUnauthenticated = fmt.Errorf("%w: not signed in", ErrRefused)
+	ErrUnauthenticated = api.Errorf(api.CodeUnauthenticated, "%w: not signed in", ErrRefused)
 	// ErrDenied: the caller lacks a role. The text says which one.
-	ErrDenied = fmt.Errorf("%w: permission denied", ErrRefused)
+	ErrDenied = api.Errorf(api.CodeDenied, "%w: permission denied", ErrRefused)
 	// ErrNotSupported: the node is too old for this call.
-	ErrNotSupported = fmt.Errorf("%w: not supported", ErrRefused)
+	ErrNotSupported = api.Errorf(api.CodeNotSupported, "%w: not supported", ErrRefused)
 
 	// ErrNotFound: there is no such instance.
-	ErrNotFound = errors.New("no such instance")
+	ErrNotFound = api.Errorf(api.CodeNotFound, "no such instance")
 	// ErrNoNode: the cluster has no node with that name.
-	ErrNoNode = errors.New("no such node")
+	ErrNoNode = api.Errorf(api.CodeNoNode, "no such node")
 	// ErrUnavailable: no node could answer within the time of [WithPatience]. The call may
 	// have been done, unless the error is also [ErrOverloaded] or [ErrFrozen].
-	ErrUnavailable = errors.New("cluster not reachable")
+	ErrUnavailable = api.Errorf(api.CodeUnavailable, "cluster not reachable")
 	// ErrTLS: the nodes use TLS and the client does not, or the other way round. It is also
 	// ErrUnavailable. See [WithTLSFiles].
 	ErrTLS = fmt.Errorf("%w: only one side uses TLS", ErrUnavailable)
 	// ErrIssuerDown: the node runs, but cannot get the key with which the issuer has signed the
 	// caller's token. Or the function of [WithTokenFrom] cannot reach the issuer. It is also ErrUnavailable.
-	ErrIssuerDown = fmt.Errorf("%w: the issuer of the token is down", ErrUnavailable)
+	ErrIssuerDown = api.Errorf(api.CodeIssuerDown, "%w: the issuer of the token is down", ErrUnavailable)
 	// ErrClosed: the client is closed.
-	ErrClosed = errors.New("client is closed")
+	ErrClosed = api.Errorf(api.CodeCanceled, "client is closed")
 )
 
-// reasons has a row for each value of the trailer "reprise-error"; cluster/server/status.go
-// has the other half of the table. byCode is for answers without that trailer.
-var reasons = map[string]answer{
-	"stopping":        {err: ErrUnavailable, again: true},
-	"unavailable":     {err: ErrUnavailable, again: true},
-	"issuer-down":     {err: ErrIssuerDown, again: true},
-	"not-leading":     {err: ErrUnavailable, again: true},
-	"no-leader":       {err: ErrUnavailable, again: true, leaderless: true},
-	"overloaded":      {err: ErrUnavailable, again: true},
-	"shed":            {err: ErrShed, undone: true},
-	"unauthenticated": {err: ErrUnauthenticated, undone: true},
-	"denied":          {err: ErrDenied, undone: true},
-	"revoked":         {err: ErrDenied, revoked: true},
-	"exists":          {err: ErrExists},
-	"full":            {err: ErrFull},
-	"queue-full":      {err: fmt.Errorf("%w: %w", ErrRefused, reprise.ErrQueueFull)},
-	"no-queue":        {err: fmt.Errorf("%w: %w", ErrRefused, reprise.ErrNoQueue)},
-	"no-space":        {err: ErrNoSpace},
-	"paused":          {err: ErrPaused},
-	"frozen":          {err: ErrFrozen},
-	"limited":         {err: ErrLimited},
-	"stale":           {err: ErrStale},
-	"replaced":        {err: ErrReplaced},
-	"ended":           {err: ErrNotTaken},
-	"not-ended":       {err: ErrNotEnded},
-	"not-found":       {err: ErrNotFound},
-	"no-node":         {err: ErrNoNode},
-	"refused":         {err: ErrRefused},
-	"cut-gone":        {err: ErrCutGone},
-	"cursor":          {err: ErrCursor},
-	"unconfirmed":     {err: ErrUnconfirmed},
-	"request-expired": {err: ErrExpired},
-	"no-handler":      {err: ErrNoHandler},
-	"unbound":         {err: ErrUnbound},
-	"too-large":       {err: ErrTooLarge},
-	"invalid":         {err: ErrInvalid},
+// sentinels has the error of this package for a code that a node sends. A code that is not listed gives
+// [ErrRefused] if nothing was done, and otherwise [ErrUnavailable].
+var sentinels = func() map[api.Code]error {
+	byCode := map[api.Code]error{
+		api.CodeRevoked:   ErrDenied,
+		api.CodeNoRoute:   ErrNotSupported,
+		api.CodeQueueFull: fmt.Errorf("%w: %w", ErrRefused, reprise.ErrQueueFull),
+		api.CodeNoQueue:   fmt.Errorf("%w: %w", ErrRefused, reprise.ErrNoQueue),
+	}
+	for _, err := range []error{
+		ErrAlreadyRan, ErrCursor, ErrCutGone, ErrDenied, ErrEnded, ErrExists, ErrExpired, ErrFrozen, ErrFull, ErrInvalid,
+		ErrIssuerDown, ErrLimited, ErrNoHandler, ErrNoNode, ErrNoSpace, ErrNotEnded, ErrNotFound, ErrNotSupported,
+		ErrNotTaken, ErrOtherCluster, ErrOtherInput, ErrOtherOrchestrator, ErrPaused, ErrReplaced, ErrReplyGone, ErrShed,
+		ErrStale, ErrTooLarge, ErrUnauthenticated, ErrUnbound, ErrUnconfirmed,
+	} {
+		byCode[api.CodeOf(err)] = err
+	}
+	return byCode
+}()
 
-	"other-cluster":      {err: ErrOtherCluster},
-	"other-orchestrator": {err: ErrOtherOrchestrator},
-	"other-input":        {err: ErrOtherInput},
-	"already-ran":        {err: ErrAlreadyRan},
-}
-
-var byCode = map[codes.Code]answer{
-	codes.Unavailable: {err: ErrUnavailable, again: true},
+// byStatus has the codes for answers without a known one in the trailer "reprise-error".
+var byStatus = map[codes.Code]api.Code{
+	codes.Unavailable: api.CodeUnavailable,
 	// The time limit of an attempt, or a node that gave up.
-	codes.DeadlineExceeded: {err: ErrUnavailable, again: true},
-	codes.Canceled:         {err: ErrUnavailable, again: true},
-	codes.Aborted:          {err: ErrUnavailable, again: true},
-	codes.AlreadyExists:    {err: ErrExists},
-	codes.NotFound:         {err: ErrNotFound},
-	codes.InvalidArgument:  {err: ErrInvalid},
+	codes.DeadlineExceeded: api.CodeUnavailable,
+	codes.Canceled:         api.CodeUnavailable,
+	codes.Aborted:          api.CodeUnavailable,
+	codes.AlreadyExists:    api.CodeExists,
+	codes.NotFound:         api.CodeNotFound,
+	codes.InvalidArgument:  api.CodeInvalid,
 	// Without the trailer, this comes from gRPC: the message is over its size limit.
-	codes.ResourceExhausted:  {err: ErrTooLarge},
-	codes.FailedPrecondition: {err: ErrRefused},
-	codes.PermissionDenied:   {err: ErrDenied, undone: true},
-	codes.Unauthenticated:    {err: ErrUnauthenticated, undone: true},
-	codes.Unimplemented:      {err: ErrNotSupported},
+	codes.ResourceExhausted:  api.CodeTooLarge,
+	codes.FailedPrecondition: api.CodeRefused,
+	codes.PermissionDenied:   api.CodeDenied,
+	codes.Unauthenticated:    api.CodeUnauthenticated,
+	codes.Unimplemented:      api.CodeNotSupported,
 }
 
 // answer is the error of an attempt, and what it means.
@@ -192,31 +172,45 @@ func classify(ctx context.Context, err error, trailer metadata.MD) answer {
 		return answer{err: missing, undone: true, noIssuer: missing.isOutage()}
 	}
 	s := status.Convert(err)
-	if reason := trailer.Get("reprise-error"); len(reason) > 0 {
-		if a, ok := reasons[reason[0]]; ok {
-			a.err = &callError{s.Message(), a.err}
-			if errors.Is(a.err, ErrLimited) {
-				a.err = newLimitedError(a.err, trailer)
-			}
-			if reason[0] == "overloaded" {
-				a.refusal, a.undone = newRefusal(s.Message(), trailer)
-			}
-			if clock := trailer.Get("reprise-partition-time"); len(clock) > 0 && errors.Is(a.err, ErrExpired) {
-				if nanos, err := strconv.ParseInt(clock[0], 10, 64); err == nil {
-					a.undone, a.clock = true, time.Unix(0, nanos)
-				}
-			}
-			return a
-		}
+	if word := trailer.Get("reprise-error"); len(word) > 0 && api.Code(word[0]).Known() {
+		return answerOf(api.Code(word[0]), s.Message(), trailer)
 	}
 	if a, ok := fromProxy(s); ok {
 		return a
 	}
-	if a, ok := byCode[s.Code()]; ok {
-		a.err = &callError{plain(s.Message()), a.err}
-		return a
+	if code, ok := byStatus[s.Code()]; ok {
+		return answerOf(code, plain(s.Message()), nil)
 	}
 	return answer{err: err}
+}
+
+// answerOf returns what an error with a code means. The trailer has its data, and may be nil.
+func answerOf(code api.Code, message string, trailer metadata.MD) answer {
+	e := &api.Error{Code: code, Message: message, Err: cmp.Or(sentinels[code], ErrUnavailable)}
+	if sentinels[code] == nil && code.NothingDone() {
+		e.Err = ErrRefused
+	}
+	for _, text := range trailer.Get("reprise-retry-after") {
+		e.RetryAfter, _ = time.ParseDuration(text) // a malformed time says nothing
+	}
+	a := answer{
+		err: e, again: code.Transient(), undone: e.NothingDone(),
+		revoked: code == api.CodeRevoked, leaderless: code == api.CodeNoLeader,
+	}
+	switch code {
+	case api.CodeLimited:
+		e.RetryAfter = cmp.Or(e.RetryAfter, time.Second)
+		a.err = &LimitedError{RetryAfter: e.RetryAfter, err: e}
+	case api.CodeOverloaded:
+		a.refusal = newRefusal(e, trailer)
+	case api.CodeRequestExpired:
+		for _, text := range trailer.Get("reprise-partition-time") {
+			if nanos, err := strconv.ParseInt(text, 10, 64); err == nil {
+				a.undone, a.clock = true, time.Unix(0, nanos)
+			}
+		}
+	}
+	return a
 }
 
 // plain says in our words what gRPC says: it removes the text around the error of a connection, and
@@ -231,7 +225,7 @@ func plain(message string) string {
 	return message
 }
 
-// callError has the text of a node and one of the errors above.
+// callError gives one of the errors above another text.
 type callError struct {
 	message string
 	kind    error

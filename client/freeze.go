@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // ErrFrozen: the cluster is frozen, or about to be; see [Client.FreezeCluster]. Try again later: the client does not
 // wait by itself. Nothing was done, unless the call changes several instances. It is also [ErrUnavailable].
-var ErrFrozen error = &callError{"the cluster is frozen", ErrUnavailable}
+var ErrFrozen error = &api.Error{Code: api.CodeFrozen, Message: "the cluster is frozen", Err: ErrUnavailable}
 
 // freezePause is how long [Client.AwaitFreeze] waits between two questions.
 const freezePause = 200 * time.Millisecond

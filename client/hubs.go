@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -145,14 +144,3 @@ type LimitedError struct {
 
 func (e *LimitedError) Error() string { return e.err.Error() }
 func (e *LimitedError) Unwrap() error { return e.err }
-
-// newLimitedError adds what the trailer says about the next try.
-func newLimitedError(err error, trailer metadata.MD) error {
-	limited := &LimitedError{RetryAfter: time.Second, err: err}
-	for _, text := range trailer.Get("reprise-retry-after") {
-		if after, err := time.ParseDuration(text); err == nil {
-			limited.RetryAfter = after
-		}
-	}
-	return limited
-}

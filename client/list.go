@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
@@ -44,7 +44,7 @@ const (
 
 // ErrIncomplete: the cluster was upgraded, and not all orchestrations of the old release are in the lists
 // yet. The rest of the answer is right.
-var ErrIncomplete = errors.New("the cluster still lists the orchestrations of an older release; try again in some minutes")
+var ErrIncomplete = api.Errorf(api.CodeUnavailable, "the cluster still lists the orchestrations of an older release; try again in some minutes")
 
 // Page is a part of a list.
 type Page struct {

@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -16,7 +16,7 @@ import (
 
 // ErrReplyGone means that an update or a call of an entity with this message ID came before, and its reply found no room,
 // or was purged. It was not repeated.
-var ErrReplyGone = errors.New("the reply is gone")
+var ErrReplyGone = api.Errorf(api.CodeReplyGone, "the reply is gone")
 
 // WithMessageID returns a client for one event, update, signal or call of an entity that may be sent several times, also by other
 // processes:

@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -14,7 +16,7 @@ import (
 // was done. The error is an *[OverloadedError], which says when to try again. It is also [ErrUnavailable],
 // and the error of the context if that has ended. A refused read is only ErrUnavailable, because it may
 // follow a change, as in [Client.Execute].
-var ErrOverloaded error = &callError{"the cluster is overloaded", ErrUnavailable}
+var ErrOverloaded error = &api.Error{Code: api.CodeOverloaded, Message: "the cluster is overloaded", Err: ErrUnavailable}
 
 // OverloadedError is an [ErrOverloaded] that says when a new try may succeed.
 type OverloadedError struct {
@@ -45,22 +47,15 @@ type refusal struct {
 	retryAfter time.Duration
 }
 
-// newRefusal also reports whether the node says that nothing was done. Otherwise the node may have tried the
-// request at another leader before, or have done a part of it.
-func newRefusal(message string, trailer metadata.MD) (r *refusal, undone bool) {
-	r = &refusal{retryAfter: defaultRetryAfter}
+func newRefusal(e *api.Error, trailer metadata.MD) *refusal {
+	r := &refusal{retryAfter: cmp.Or(e.RetryAfter, defaultRetryAfter)}
 	// The beginning of the message is about one call, and the gate gives the reason to others.
 	if why := trailer.Get("reprise-overload-bin"); len(why) > 0 {
 		r.reason = why[0]
 	} else {
-		r.reason = reason.ReadOverload(message)
+		r.reason = reason.ReadOverload(e.Message)
 	}
-	for _, text := range trailer.Get("reprise-retry-after") {
-		if after, err := time.ParseDuration(text); err == nil {
-			r.retryAfter, undone = after, true
-		}
-	}
-	return r, undone
+	return r
 }
 
 // waitingTime is the time in which a call may wait for an overloaded cluster.
@@ -173,7 +168,7 @@ func (r *repetition) overloaded(ctx context.Context, why *refusal) error {
 	whole := r.identity && !r.unsure
 	err := error(&callError{text, ErrUnavailable})
 	if whole {
-		err = &callError{text, ErrOverloaded}
+		err = &api.Error{Code: api.CodeOverloaded, Message: text, RetryAfter: why.retryAfter, Err: ErrOverloaded}
 	}
 	if ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 )
@@ -237,7 +238,7 @@ func TestScheduledStartPassesTheGateOfOthers(t *testing.T) {
 
 func TestOverloadReasonComesFromTheTrailer(t *testing.T) {
 	for want, trailer := range map[string]metadata.MD{"café is busy": metadata.Pairs("reprise-overload-bin", "café is busy"), `turns of "o" wait`: nil} {
-		if got, _ := newRefusal(refusalText, trailer); got.reason != want {
+		if got := newRefusal(&api.Error{Message: refusalText}, trailer); got.reason != want {
 			t.Errorf("got %q, want %q", got.reason, want)
 		}
 	}

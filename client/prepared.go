@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -138,7 +139,7 @@ type Receipt struct {
 }
 
 // ErrOtherCluster: the cluster is not that of [Receipt].Cluster. It has done nothing.
-var ErrOtherCluster = fmt.Errorf("%w: the request is for another cluster", ErrRefused)
+var ErrOtherCluster = api.Errorf(api.CodeOtherCluster, "%w: the request is for another cluster", ErrRefused)
 
 // ClusterID returns the ID of the cluster that answers now. Unlike [Client.Cluster], it needs no role.
 //

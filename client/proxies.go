@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // WithGivenAddressesOnly keeps the client at the addresses that [Dial] gets, and makes a gRPC call for each
@@ -35,17 +37,17 @@ func fromProxy(s *status.Status) (answer, bool) {
 	var code int
 	if _, err := fmt.Sscanf(s.Message(), "unexpected HTTP status code received from server: %d", &code); err == nil {
 		text := fmt.Sprintf("a proxy or web server answered with HTTP status %d (%s)", code, http.StatusText(code))
-		a := byCode[codes.Unavailable]
 		switch code {
 		case http.StatusRequestEntityTooLarge:
-			a = answer{err: ErrTooLarge}
+			return answerOf(api.CodeTooLarge, text, nil), true
 		case http.StatusNotFound:
-			a = answer{err: errNoRoute}
-		case http.StatusUnauthorized, http.StatusForbidden:
-			a = byCode[s.Code()]
+			return answer{err: &callError{text, errNoRoute}}, true
+		case http.StatusUnauthorized:
+			return answerOf(api.CodeUnauthenticated, text, nil), true
+		case http.StatusForbidden:
+			return answerOf(api.CodeDenied, text, nil), true
 		}
-		a.err = &callError{text, a.err}
-		return a, true
+		return answerOf(api.CodeUnavailable, text, nil), true
 	}
 	if s.Code() == codes.Unimplemented && s.Message() == "" { // a 404 in the form of gRPC; a node says what it lacks
 		return answer{err: &callError{"a proxy answered that it has no route for the call", errNoRoute}}, true
@@ -57,9 +59,7 @@ func fromProxy(s *status.Status) (answer, bool) {
 	if !cut {
 		return answer{}, false
 	}
-	a := byCode[codes.Unavailable]
-	a.err = &callError{strings.TrimSuffix("the call was cut off on its way: "+s.Message(), ": "), a.err}
-	return a, true
+	return answerOf(api.CodeUnavailable, strings.TrimSuffix("the call was cut off on its way: "+s.Message(), ": "), nil), true
 }
 
 // checkHealth is an [attempt] that any node answers at once.

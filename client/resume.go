@@ -2,14 +2,14 @@ package client
 
 import (
 	"context"
-	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 )
 
 // ErrPaused: the cluster was restored with a pause, and [Client.ResumeCluster] has not been called. Nothing
 // was done.
-var ErrPaused = fmt.Errorf("%w: the cluster is paused", ErrRefused)
+var ErrPaused = api.Errorf(api.CodePaused, "%w: the cluster is paused", ErrRefused)
 
 // ResumeCluster lets a cluster run that was restored with a pause; see [Cluster].Paused. That cannot be undone.
 // It changes nothing if the cluster is not paused.

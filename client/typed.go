@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 )
@@ -166,3 +167,12 @@ func (e *EndedError) Error() string {
 
 // Unwrap returns the orchestrator's error.
 func (e *EndedError) Unwrap() error { return e.err }
+
+// As makes it an [api.Error] with [api.CodeFailed]. So a timeout in the orchestrator is not taken for one of the call.
+func (e *EndedError) As(target any) bool {
+	coded, ok := target.(**api.Error)
+	if ok {
+		*coded = &api.Error{Code: api.CodeFailed, Message: e.Error(), Err: e.err}
+	}
+	return ok
+}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
@@ -38,7 +39,7 @@ func (c *console) serveItems(w http.ResponseWriter, r *http.Request, v *visit) {
 		defer func() { <-c.tailing }()
 	default:
 		message := fmt.Sprintf("this node shows %d streams already", maxStreams)
-		streamhttp.Refuse(w, r, streamhttp.Problem{Status: http.StatusServiceUnavailable, Message: message, Reason: "overloaded"})
+		streamhttp.Refuse(w, r, streamhttp.NewProblem(http.StatusServiceUnavailable, api.CodeOverloaded, message))
 		return
 	}
 	_, _ = streamhttp.Serve(client.Dispensable(r.Context()), w, r, streamhttp.Stream{ // the visitor gets the error
@@ -49,7 +50,7 @@ func (c *console) serveItems(w http.ResponseWriter, r *http.Request, v *visit) {
 		},
 		Explain: func(err error) streamhttp.Problem {
 			status, _ := statusOf(err)
-			return streamhttp.Problem{Status: status, Message: sentence(err.Error())}
+			return streamhttp.NewProblem(status, api.CodeOf(err), sentence(err.Error()))
 		},
 	})
 }

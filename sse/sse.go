@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/streamhttp"
@@ -78,24 +79,23 @@ func asJSON[T any](items iter.Seq2[client.Item[T], error]) iter.Seq2[history.Str
 	}
 }
 
-// explain has its own texts, because those of errors may name nodes and task hubs.
+// explanations has the errors that a reader may learn about. They have their own texts, because those of errors may
+// name nodes and task hubs.
+var explanations = map[api.Code]string{
+	api.CodeNotFound:    "there is no such instance",
+	api.CodeCursor:      "the cursor does not belong to this stream; read it from the beginning",
+	api.CodeReplaced:    "another start has replaced the instance",
+	api.CodeInvalid:     "the ID of the instance is not valid",
+	api.CodeUnavailable: "the stream cannot be read now",
+	api.CodeInternal:    "the stream cannot be read; the server's log says why",
+}
+
 func explain(err error) streamhttp.Problem {
-	problem := func(status int, reason, message string) streamhttp.Problem {
-		return streamhttp.Problem{Status: status, Reason: reason, Message: message}
+	code := api.CodeOf(err)
+	if code.Retryable() || code == api.CodeCanceled {
+		code = api.CodeUnavailable
+	} else if explanations[code] == "" {
+		code = api.CodeInternal
 	}
-	_, badID := errors.AsType[*history.InvalidIDError](err)
-	switch {
-	case errors.Is(err, client.ErrNotFound):
-		return problem(http.StatusNotFound, "not-found", "there is no such instance")
-	case errors.Is(err, client.ErrCursor):
-		return problem(http.StatusBadRequest, "cursor", "the cursor does not belong to this stream; read it from the beginning")
-	case errors.Is(err, client.ErrReplaced):
-		return problem(http.StatusConflict, "replaced", "another start has replaced the instance")
-	case errors.Is(err, client.ErrInvalid), badID:
-		return problem(http.StatusBadRequest, "invalid", "the ID of the instance is not valid")
-	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrOverloaded), errors.Is(err, client.ErrShed),
-		errors.Is(err, client.ErrClosed), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return problem(http.StatusServiceUnavailable, "unavailable", "the stream cannot be read now")
-	}
-	return problem(http.StatusInternalServerError, "Internal", "the stream cannot be read; the server's log says why")
+	return streamhttp.NewProblem(code.HTTPStatus(), code, explanations[code])
 }

@@ -1,27 +1,27 @@
 package access
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/oidc"
 )
 
 // Errors of calls that are refused.
 var (
 	// ErrUnauthenticated: nobody knows who the caller is.
-	ErrUnauthenticated = errors.New("not signed in")
+	ErrUnauthenticated = api.Errorf(api.CodeUnauthenticated, "not signed in")
 	// ErrDenied: the caller lacks a role.
-	ErrDenied = errors.New("permission denied")
+	ErrDenied = api.Errorf(api.CodeDenied, "permission denied")
 	// ErrRevoked: the caller has lost the right during the call, which may have had an effect.
-	ErrRevoked = errors.New("the caller has lost the right")
+	ErrRevoked = api.Errorf(api.CodeRevoked, "the caller has lost the right")
 	// ErrIssuerDown: the node cannot check the token now, so the caller should try again. It is an
 	// [ErrUnauthenticated], too.
-	ErrIssuerDown = fmt.Errorf("%w: the node could not reach the issuer", ErrUnauthenticated)
+	ErrIssuerDown = api.Errorf(api.CodeIssuerDown, "%w: the node could not reach the issuer", ErrUnauthenticated)
 )
 
 // Role is a set of rights in a task hub.

@@ -52,8 +52,7 @@ func setHeaders(w http.ResponseWriter, headers map[string]string) {
 
 // reply answers a request. A reader of server-sent events gets an error in the form that makes it come back.
 func (h *Handler) reply(w http.ResponseWriter, r *http.Request, a answer) {
-	p, _ := a.body.(problem)
-	switch refusal := (streamhttp.Problem{Status: a.status, Message: p.Message, Reason: p.Reason}); {
+	switch refusal, _ := a.body.(streamhttp.Problem); {
 	case a.sent:
 	case refusal.Passes() && r.Method == http.MethodGet && streamhttp.Wanted(r):
 		setHeaders(w, safeHeaders)

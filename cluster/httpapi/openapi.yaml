@@ -423,8 +423,9 @@ components:
     Problem:
       type: object
       properties:
+        code: {type: string, description: "The kind of error, for programs."}
         message: {type: string}
-        reason: {type: string}
+        reason: {type: string, description: The same as code.}
     RewindPreview:
       type: object
       properties:

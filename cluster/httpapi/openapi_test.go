@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/internal/streamhttp"
 )
 
 type operation struct {
@@ -83,12 +84,12 @@ func TestDescriptionHasTheRoutes(t *testing.T) {
 
 func TestDescriptionHasTheFields(t *testing.T) {
 	for name, body := range map[string]any{
-		"Problem": problem{}, "Links": links{}, "Status": instanceStatus{}, "Event": event{}, "Purged": purged{}, "Entity": entityStatus{},
+		"Problem": streamhttp.Problem{}, "Links": links{}, "Status": instanceStatus{}, "Event": event{}, "Purged": purged{}, "Entity": entityStatus{},
 		"Unhandled": eventjson.Unhandled{}, "Stream": eventjson.Stream{}, "RewindPreview": rewindPreview{}, "Plan": history.Plan{}, "PlannedStep": history.PlannedStep{},
 	} {
 		var want []string
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(body)) {
-			if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.IsExported() {
+			if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.IsExported() && tag != "-" {
 				want = append(want, cmp.Or(tag, f.Name))
 			}
 		}

@@ -3,7 +3,9 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/rewindways"
@@ -19,7 +21,11 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Repairs().Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
+	err = h.node.Repairs().Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
+	if errors.Is(err, api.ErrNotRewindable) {
+		err = badRequest{err}
+	}
+	return accepted, err
 }
 
 func (h *Handler) previewRewind(ctx context.Context, c *call) (answer, error) {

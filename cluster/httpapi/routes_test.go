@@ -183,7 +183,7 @@ func testMistakes(a api) {
 		"DELETE /instances":                             "createdTimeFrom",
 		"DELETE /instances?createdTimeTo=today":         "createdTimeTo",
 	} {
-		a.want(request, 400, `{"message":"…`+mentions+`…","reason":"invalid"}`)
+		a.want(request, 400, `{"code":"invalid","message":"…`+mentions+`…","reason":"invalid"}`)
 	}
 	a.want("GET /instances/m", 404, "…")
 	a.want("POST /instances/m/raiseEvent/open 1", 400, "…Content-Type…", "Content-Type: text/plain")

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
@@ -104,7 +105,6 @@ func (s *streamReader) status(ctx context.Context) (history.Status, error) {
 }
 
 func (s *streamReader) explain(err error) streamhttp.Problem {
-	status, reason := classify(err)
 	ref := s.next.Instance
-	return streamhttp.Problem{Status: status, Reason: reason, Message: fmt.Sprintf("stream %q of %q in task hub %q: %v", s.next.Stream, ref.ID, ref.Hub, err)}
+	return problemOf(api.ErrorOf(fmt.Errorf("stream %q of %q in task hub %q: %w", s.next.Stream, ref.ID, ref.Hub, err)))
 }

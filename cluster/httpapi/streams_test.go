@@ -124,5 +124,5 @@ func TestStreamEndsWithTheRoleOfItsReader(t *testing.T) {
 	next := a.follow(tokens + "?code=" + token)
 	next("event: item …")
 	grant("other: read")
-	next(`event: failed data: {"message":"…","reason":"revoked"}`)
+	next(`event: failed data: {"code":"revoked","message":"…","reason":"revoked"}`)
 }

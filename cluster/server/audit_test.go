@@ -91,8 +91,8 @@ func TestAudit(t *testing.T) {
 		_ = call() // the records say how it ended
 	}
 	want := []string{
-		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 Internal", "DrainNode  n2 (undo) Internal",
-		"CompleteActivity bills b ok", "ExecuteInstance default e began", "ExecuteInstance default e Canceled",
+		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 internal", "DrainNode  n2 (undo) internal",
+		"CompleteActivity bills b ok", "ExecuteInstance default e began", "ExecuteInstance default e canceled",
 	}
 	var got []string
 	for deadline := time.Now().Add(time.Minute); len(got) < len(want) && time.Now().Before(deadline); time.Sleep(time.Millisecond) {

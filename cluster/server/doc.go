@@ -16,5 +16,5 @@
 //   - reprise-dispensable: if it is set, a read is refused first under overload
 //   - reprise-by-activity: if it is set, a freeze accepts the request until all activities have ended
 //
-// If a call fails, the trailer reprise-error has the reason as a word.
+// If a call fails, the trailer reprise-error has the code of the error; see api.Code.
 package server

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // metrics count requests. All label values come from fixed tables, so clients cannot create new
@@ -38,9 +41,9 @@ func newMetrics() *metrics {
 		running: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "reprise_grpc_requests_running", Help: "Requests under way."}, []string{"method"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "reprise_refused_requests_total", Help: "Refused requests, by the reason in the trailer reprise-error."}, []string{"reason"}),
 	}
-	for _, s := range statuses {
-		if s.reason != "" {
-			m.refused.WithLabelValues(s.reason) // at 0, so that rate() sees the first refusals
+	for _, code := range api.Codes() {
+		if !slices.Contains(statusOnly, code) {
+			m.refused.WithLabelValues(string(code)) // at 0, so that rate() sees the first refusals
 		}
 	}
 	return m

@@ -7,9 +7,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -354,18 +352,6 @@ func subjectOf(req, answer any) (about access.Subject) {
 		}
 	}
 	return about
-}
-
-// resultOf returns the outcome of a call for the audit log: "ok", the reason in the trailer, or
-// without that a gRPC code.
-func resultOf(trailer metadata.MD, err error) string {
-	if reason := trailer.Get("reprise-error"); len(reason) > 0 {
-		return reason[0]
-	}
-	if err != nil {
-		return status.Code(err).String()
-	}
-	return "ok"
 }
 
 func needOfAction(action history.Action) access.Need {

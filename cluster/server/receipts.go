@@ -2,11 +2,11 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
@@ -24,7 +24,7 @@ type receiptKey struct{}
 
 var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", leader.ErrInvalid)
 
-var errOtherCluster = errors.New("another cluster answers")
+var errOtherCluster = api.Errorf(api.CodeOtherCluster, "another cluster answers")
 
 // checkCluster refuses a call whose metadata names another cluster.
 func checkCluster(ctx context.Context, b Backend) error {

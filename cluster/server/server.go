@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -192,7 +193,7 @@ func (s *Server) Stop(ctx context.Context) {
 	s.readers.Wait()
 }
 
-var errStopping = errors.New("the node is stopping; try another one")
+var errStopping = api.Errorf(api.CodeStopping, "the node is stopping; try another one")
 
 // untilStop returns a context that also ends when the server stops.
 func (s *Server) untilStop(ctx context.Context) (context.Context, context.CancelCauseFunc) {

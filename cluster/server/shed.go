@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -14,7 +15,7 @@ import (
 // maxDispensable is how many dispensable reads run on a node at a time, without those that only wait.
 const maxDispensable = 64
 
-var errShed = errors.New("the cluster is busy and does its own work first; try again later")
+var errShed = api.Errorf(api.CodeShed, "the cluster is busy and does its own work first; try again later")
 
 // shedder refuses dispensable reads before other calls suffer. It is safe for concurrent use.
 type shedder struct {

@@ -11,8 +11,14 @@ import (
 // Problem is what a reader learns about an error: as the body of an answer, or as the data of the event "failed".
 type Problem struct {
 	Status  int    `json:"-"`
+	Code    string `json:"code"` // an api.Code
 	Message string `json:"message"`
-	Reason  string `json:"reason"`
+	Reason  string `json:"reason"` // the same as Code, under the name that the documented routes have for it
+}
+
+// NewProblem returns the problem with a code.
+func NewProblem[Code ~string](status int, code Code, message string) Problem {
+	return Problem{status, string(code), message, string(code)}
 }
 
 // Passes reports whether the reader should connect again.

@@ -159,11 +159,11 @@ func (s Stream) send(ctx context.Context, out *sender, read Read, headersOnly bo
 func (s Stream) explain(err error) Problem {
 	switch {
 	case errors.Is(err, ErrRequest):
-		return Problem{http.StatusBadRequest, err.Error(), "invalid"}
+		return NewProblem(http.StatusBadRequest, "invalid", err.Error())
 	case errors.Is(err, ErrShutdown):
-		return Problem{http.StatusServiceUnavailable, err.Error(), "stopping"}
+		return NewProblem(http.StatusServiceUnavailable, "stopping", err.Error())
 	case errors.Is(err, ErrReconnect):
-		return Problem{http.StatusServiceUnavailable, err.Error(), "unavailable"}
+		return NewProblem(http.StatusServiceUnavailable, "unavailable", err.Error())
 	}
 	return s.Explain(err)
 }

@@ -42,9 +42,9 @@ func (f fake) serve(w http.ResponseWriter, r *http.Request) error {
 		Status: func(context.Context) (history.Status, error) { return history.Failed, f.status },
 		Explain: func(err error) Problem {
 			if status, ok := map[error]int{errMissing: 404, errDown: 503}[err]; ok {
-				return Problem{status, err.Error(), "known"}
+				return NewProblem(status, "known", err.Error())
 			}
-			return Problem{500, err.Error(), "other"}
+			return NewProblem(500, "other", err.Error())
 		},
 	})
 	return err
@@ -97,12 +97,12 @@ func TestAnswers(t *testing.T) {
 		{"the end was seen", "GET /", "Last-Event-ID: c.end", fake{items: three}, 204, ""},
 		{"after an end and a rewind", "GET /?after=b.end", "", fake{items: three}, 200, opening + eventC + end("c")},
 		{"final", "GET /?final=true", "", fake{items: three}, 200, opening + eventA + end("a")},
-		{"bad final", "GET /?final=perhaps", "", fake{}, 400, `{"message":"invalid request: final is \"perhaps\"; want true or false","reason":"invalid"}` + "\n"},
-		{"missing", "GET /", browser, fake{now: fails(errMissing)}, 404, `{"message":"missing","reason":"known"}` + "\n"},
-		{"purged later", "GET /?after=b", "", fake{items: three, later: fails(errMissing)}, 200, opening + eventC + "event: failed\ndata: {\"message\":\"missing\",\"reason\":\"known\"}\n\n"},
+		{"bad final", "GET /?final=perhaps", "", fake{}, 400, `{"code":"invalid","message":"invalid request: final is \"perhaps\"; want true or false","reason":"invalid"}` + "\n"},
+		{"missing", "GET /", browser, fake{now: fails(errMissing)}, 404, `{"code":"known","message":"missing","reason":"known"}` + "\n"},
+		{"purged later", "GET /?after=b", "", fake{items: three, later: fails(errMissing)}, 200, opening + eventC + "event: failed\ndata: {\"code\":\"known\",\"message\":\"missing\",\"reason\":\"known\"}\n\n"},
 		{"purged at the end", "GET /", "", fake{status: errMissing}, 200, opening + "id: .end\nevent: end\ndata: {}\n\n"},
 		{"down at the end", "GET /", "", fake{status: errDown}, 200, opening + again},
-		{"down", "GET /", "", fake{now: fails(errDown)}, 503, `{"message":"down\nevent: forged","reason":"known"}` + "\n"},
+		{"down", "GET /", "", fake{now: fails(errDown)}, 503, `{"code":"known","message":"down\nevent: forged","reason":"known"}` + "\n"},
 		{"down for a browser", "GET /", browser, fake{now: fails(errDown)}, 200, opening + again},
 		{"down later", "GET /", "", fake{later: fails(errDown)}, 200, opening + again},
 		{"head", "HEAD /", "", fake{items: three, later: waits}, 200, opening},

@@ -21,7 +21,7 @@ func (e noLimiterError) Error() string {
 	return fmt.Sprintf("no limiter %q: it exists once an activity has used it, or an operator has set it", string(e))
 }
 
-func (noLimiterError) Is(target error) bool { return target == ErrNotFound }
+func (noLimiterError) Unwrap() error { return ErrNotFound }
 
 // Limiters lists limiters, in no useful order. It sees everything that was committed before the call.
 func (l *Leader) Limiters(ctx context.Context, req LimitersRequest) ([]history.LimiterState, error) {

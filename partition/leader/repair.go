@@ -45,8 +45,8 @@ func (l *Leader) repair(ctx context.Context, of PendingActivity, who RequestIden
 // busyActivity is an [ErrStale] that says what an activity does instead of waiting.
 type busyActivity struct{ text string }
 
-func (e *busyActivity) Error() string        { return e.text }
-func (e *busyActivity) Is(target error) bool { return target == ErrStale }
+func (e *busyActivity) Error() string { return e.text }
+func (e *busyActivity) Unwrap() error { return ErrStale }
 
 var notPending = &busyActivity{"it is not pending: it has ended, or the current execution has no activity with this number"}
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
@@ -20,7 +21,7 @@ import (
 const methodRevoke = peer.Method("cluster/revoke")
 
 // ErrRevocationRefused says that the revocations are as they were.
-var ErrRevocationRefused = errors.New("revocation refused")
+var ErrRevocationRefused = api.Errorf(api.CodeRefused, "revocation refused")
 
 // Revocation revokes a removed node, or else a certificate.
 type Revocation struct {

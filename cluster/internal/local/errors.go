@@ -1,6 +1,10 @@
 package local
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/reprise-run/reprise/api"
+)
 
 // Package cluster exports these errors, and says what they mean.
 var (
@@ -9,7 +13,7 @@ var (
 	ErrNotWritable  = errors.New("data directory is not writable")
 	ErrCorrupt      = errors.New("data directory is damaged")
 	ErrOtherNode    = errors.New("data directory belongs to another node")
-	ErrNeedsUpgrade = errors.New("the cluster needs an upgrade")
+	ErrNeedsUpgrade = api.Errorf(api.CodeRefused, "the cluster needs an upgrade")
 )
 
 // Mark returns an error with the text of err that is both err and is, for [errors.Is].

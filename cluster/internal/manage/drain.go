@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -14,7 +15,7 @@ import (
 )
 
 // ErrDrainRefused is an error of [Admin.DrainNode]: no other node could take over the work.
-var ErrDrainRefused = errors.New("drain refused")
+var ErrDrainRefused = api.Errorf(api.CodeRefused, "drain refused")
 
 // DrainNode gives a node no new work, until [Admin.UndoDrain] or its removal. The node hands its leaderships over,
 // and keeps its replicas. DrainNode returns when the mark is committed, with the version of a layout that has it.

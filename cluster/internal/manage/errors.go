@@ -1,12 +1,12 @@
 package manage
 
-import "errors"
+import "github.com/reprise-run/reprise/api"
 
 var (
 	// ErrRemovalRefused: of [Admin.RemoveNode]: the cluster needs the node, or it is alive.
-	ErrRemovalRefused = errors.New("removal refused")
+	ErrRemovalRefused = api.Errorf(api.CodeRefused, "removal refused")
 	// ErrUpgradeRefused: of [Admin.UpgradeCluster]: not all nodes support the next format level.
-	ErrUpgradeRefused = errors.New("upgrade refused")
+	ErrUpgradeRefused = api.Errorf(api.CodeRefused, "upgrade refused")
 	// ErrNoNode: the cluster has no node with that name.
-	ErrNoNode = errors.New("no such node")
+	ErrNoNode = api.Errorf(api.CodeNoNode, "no such node")
 )

@@ -2,9 +2,9 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
@@ -13,7 +13,7 @@ import (
 )
 
 // ErrThawed is the error of a call that waits for a freeze which somebody has ended.
-var ErrThawed = errors.New("somebody has thawed the cluster")
+var ErrThawed = api.Errorf(api.CodeRefused, "somebody has thawed the cluster")
 
 // FreezeCluster brings the cluster to a standstill, and waits for that. The cluster refuses changes with
 // leader.ErrFrozen, lets running activities end, and starts none. The freeze goes on if ctx ends first, and lasts

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
 	"github.com/reprise-run/reprise/cluster/internal/control"
@@ -48,7 +49,7 @@ type Hubs struct {
 }
 
 // ErrHubRefused: of [Hubs.SetTaskHub]: too many task hubs have settings, or this one is being deleted.
-var ErrHubRefused = errors.New("settings refused")
+var ErrHubRefused = api.Errorf(api.CodeRefused, "settings refused")
 
 // TaskHub describes a task hub. Without a name, it stands for all that have no settings of their own.
 type TaskHub struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -20,7 +21,7 @@ import (
 )
 
 // ErrUnconfirmed: a filter matches more instances than the caller has confirmed. Nothing was done.
-var ErrUnconfirmed = errors.New("the change is not confirmed")
+var ErrUnconfirmed = api.Errorf(api.CodeUnconfirmed, "the change is not confirmed")
 
 // Unconfirmed is how many instances a job may change without [JobRequest].Confirmed or Expected.
 const Unconfirmed = 100

@@ -2,12 +2,12 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
@@ -20,7 +20,7 @@ import (
 // node follows it once, at its next start. So nobody needs access to the node, or to its flags.
 
 // ErrReplaceRefused is an error of [Admin.ReplaceReplicas]: a group may need the data of the node.
-var ErrReplaceRefused = errors.New("the other nodes are no intact majority")
+var ErrReplaceRefused = api.Errorf(api.CodeRefused, "the other nodes are no intact majority")
 
 // ReplaceReplicas repairs a node with damaged data. If that node runs, it ends with cluster.ErrReplacing. At its next start
 // it sets its stores aside, also if they no longer open, and gets replicas with new identities. ReplaceReplicas

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -35,7 +36,7 @@ type Flow struct {
 }
 
 // ErrNotTriggered: a schedule could not run now, for example because its overlap policy does not allow it.
-var ErrNotTriggered = errors.New("the schedule did not run")
+var ErrNotTriggered = api.Errorf(api.CodeRefused, "the schedule did not run")
 
 // scheduleError is an error about instances, in words for schedules.
 type scheduleError struct {

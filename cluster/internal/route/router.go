@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -24,7 +25,7 @@ const (
 )
 
 // ErrNoLeader ends a search that [LimitSearch] has limited.
-var ErrNoLeader = fmt.Errorf("%w: the partition has no leader, which needs a majority of its replicas", rpc.ErrUnavailable)
+var ErrNoLeader = api.Errorf(api.CodeNoLeader, "%w: the partition has no leader, which needs a majority of its replicas", rpc.ErrUnavailable)
 
 // searchLimit is the key of the limit in a context.
 type searchLimit struct{}

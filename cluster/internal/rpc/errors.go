@@ -3,7 +3,9 @@ package rpc
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -18,9 +20,9 @@ var (
 	// ErrNotReady: the node does not know the layout yet.
 	ErrNotReady = errors.New("node does not belong to a cluster yet")
 	// ErrUnavailable: the request found no leader in time, or its outcome is unknown.
-	ErrUnavailable = errors.New("cluster cannot answer now")
+	ErrUnavailable = api.Errorf(api.CodeUnavailable, "cluster cannot answer now")
 	// ErrCutGone: the node does not hold the state that a backup wants to read.
-	ErrCutGone = errors.New("the state for the backup is no longer kept; begin a new one")
+	ErrCutGone = api.Errorf(api.CodeCutGone, "the state for the backup is no longer kept; begin a new one")
 )
 
 // ErrWorkerDied says that a Go worker has vanished while it had a call, without saying that it stops.
@@ -54,7 +56,8 @@ const (
 )
 
 // codes is the table of errors that keep their identity. Errors that carry more than a text
-// have codes of their own, see rpc.go.
+// have codes of their own, see rpc.go. An [api.Error] that is not listed keeps only its code: it crosses as
+// the last error here that has the same one.
 var codes = []struct {
 	code Code
 	err  error
@@ -103,15 +106,22 @@ var codes = []struct {
 	{141, leader.ErrOtherInput},
 	{142, leader.ErrAlreadyRan},
 	{150, leader.ErrSuspendedAbove},
+	{151, api.ErrRefused},
 }
 
-// CodeOf returns the code of the first error in the table that err is.
+// CodeOf returns the number with which an error crosses: that of the first error in the table that err is.
 func CodeOf(err error) Code {
 	if err == nil {
 		return CodeOK
 	}
 	for _, c := range codes {
 		if errors.Is(err, c.err) {
+			return c.code
+		}
+	}
+	word := api.CodeOf(err)
+	for _, c := range slices.Backward(codes) {
+		if general, ok := c.err.(*api.Error); ok && general.Code == word {
 			return c.code
 		}
 	}

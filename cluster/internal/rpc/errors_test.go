@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -30,5 +31,15 @@ func TestCodes(t *testing.T) {
 	clock := time.Unix(1, 2).UTC()
 	if _, err := DecodeAnswer(EncodeAnswer(nil, fmt.Errorf("x: %w", &leader.ExpiredError{Clock: clock}))); !errors.As(err, &expired) || !expired.Clock.Equal(clock) || !errors.Is(err, leader.ErrRequestExpired) {
 		t.Errorf("a refusal as too old came back as %v", err)
+	}
+}
+
+// A new error needs no number of its own.
+func TestUnlistedErrorsKeepTheirCode(t *testing.T) {
+	for _, code := range []api.Code{api.CodeRefused, api.CodeNotFound, api.CodeInvalid, api.CodeUnavailable} {
+		_, err := DecodeAnswer(EncodeAnswer(nil, api.Errorf(code, "new")))
+		if api.CodeOf(err) != code || err.Error() != "new" || errors.Is(err, api.ErrRetired) || errors.Is(err, api.ErrSuspendedAbove) {
+			t.Errorf("%s came back as %q, with the code %s", code, err, api.CodeOf(err))
+		}
 	}
 }

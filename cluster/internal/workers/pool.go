@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
@@ -58,7 +59,7 @@ const (
 )
 
 // ErrSilent ends the stream of a worker that takes work items and does not answer.
-var ErrSilent = errors.New("the worker was disconnected, because it did not answer")
+var ErrSilent = api.Errorf(api.CodeTimeout, "the worker was disconnected, because it did not answer")
 
 func newPool(cfg *Config, d *Directory) *Pool {
 	return &Pool{

@@ -1,80 +1,75 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-// The errors of requests. Nodes exchange them by code; see the cluster package. Other SDKs match
-// the text of ErrExists.
+// The errors with which a leader answers requests. Test for them with errors.Is, or decide by [CodeOf]. Other SDKs
+// match the text of ErrExists.
 var (
 	// ErrNotLeading: this node does not lead the partition, or no longer. The outcome of a
 	// request that was under way is unknown.
-	ErrNotLeading = errors.New("this node does not lead the partition")
+	ErrNotLeading = Errorf(CodeNotLeading, "this node does not lead the partition")
 	// ErrExists: the ID belongs to an instance that the reuse policy protects.
-	ErrExists = errors.New("orchestration instance already exists")
+	ErrExists = Errorf(CodeExists, "orchestration instance already exists")
 	// ErrOtherOrchestrator: see [StartRequest].SameOrchestrator. Nothing was done.
-	ErrOtherOrchestrator = errors.New("the ID belongs to a run of another orchestrator")
+	ErrOtherOrchestrator = Errorf(CodeOtherOrchestrator, "the ID belongs to a run of another orchestrator")
 	// ErrOtherInput: the start would use the run that has its ID, but that has got another input. Nothing was done.
-	ErrOtherInput = errors.New("the ID belongs to a run with another input")
+	ErrOtherInput = Errorf(CodeOtherInput, "the ID belongs to a run with another input")
 	// ErrAlreadyRan: retention has deleted a run with the ID, which the reuse policy protects. Nothing was done.
-	ErrAlreadyRan = errors.New("orchestration instance already exists: a run with this ID has ended, and retention has deleted it")
+	ErrAlreadyRan = Errorf(CodeAlreadyRan, "orchestration instance already exists: a run with this ID has ended, and retention has deleted it")
 	// ErrNotFound: there is no such instance.
-	ErrNotFound = errors.New("no such instance")
+	ErrNotFound = Errorf(CodeNotFound, "no such instance")
 	// ErrRetired is the [ErrNotFound] of a status, if retention has left only the mark of the ID.
 	ErrRetired = fmt.Errorf("%w any more, but its run has happened", ErrNotFound)
 	// ErrRequestExpired: the request was first sent before the window in which answers are
 	// remembered. This copy was not executed; whether an earlier one was is unknown.
-	ErrRequestExpired = errors.New("the request is too old; whether an earlier copy of it was executed is unknown")
+	ErrRequestExpired = Errorf(CodeRequestExpired, "the request is too old; whether an earlier copy of it was executed is unknown")
 	// ErrOverloaded: the leader has done nothing, because too much waits. Try again later.
-	ErrOverloaded = errors.New("partition is overloaded")
+	ErrOverloaded = Errorf(CodeOverloaded, "partition is overloaded")
 	// ErrTooLarge: a payload is over the limit.
-	ErrTooLarge = errors.New("payload is too large")
+	ErrTooLarge = Errorf(CodeTooLarge, "payload is too large")
 	// ErrFull: too many events or operations wait for the instance.
-	ErrFull = errors.New("too many messages wait for the instance")
+	ErrFull = Errorf(CodeFull, "too many messages wait for the instance")
 	// ErrInvalid: the request makes no sense; the wrapping error says why.
-	ErrInvalid = errors.New("invalid request")
+	ErrInvalid = Errorf(CodeInvalid, "invalid request")
 	// ErrEnded: the instance has ended and takes no events. The event had no effect.
-	ErrEnded = errors.New("the instance has ended")
+	ErrEnded = Errorf(CodeEnded, "the instance has ended")
 	// ErrNotEnded: the instance has not ended, or the entity is in use. Nothing was done.
-	ErrNotEnded = errors.New("the instance has not ended")
+	ErrNotEnded = Errorf(CodeNotEnded, "the instance has not ended")
+	// ErrRefused: the state of the cluster does not allow the request; the wrapping error says why. Nothing was done.
+	ErrRefused = Errorf(CodeRefused, "refused")
 	// ErrSuspendedAbove: the instance has no suspension of its own, but that of an ancestor covers it. Nothing was done.
-	ErrSuspendedAbove = errors.New("the instance is suspended with an ancestor")
+	ErrSuspendedAbove = Errorf(CodeRefused, "the instance is suspended with an ancestor")
 	// ErrNotRewindable: the instance has not failed, or cannot repeat what it did. Nothing was done.
 	ErrNotRewindable = history.ErrNotRewindable
 	// ErrNotForkable: a new instance cannot begin with that part of the history. Nothing was done.
 	ErrNotForkable = history.ErrNotForkable
 	// ErrReplaced: the request is for a run of the instance that a later start has replaced.
 	// Nothing was done.
-	ErrReplaced = errors.New("another start has replaced the instance")
+	ErrReplaced = Errorf(CodeReplaced, "another start has replaced the instance")
 	// ErrStale: the result belongs to an attempt that is not wanted any more.
-	ErrStale = errors.New("attempt is stale")
+	ErrStale = Errorf(CodeStale, "attempt is stale")
 	// ErrQueueFull: the queue has refused the start. Nothing was done.
-	ErrQueueFull = errors.New("the queue is full")
+	ErrQueueFull = Errorf(CodeQueueFull, "the queue is full")
 	// ErrNoQueue: the start has only the name of a queue, and nobody has declared it. Nothing was done.
-	ErrNoQueue = errors.New("the queue is not declared")
+	ErrNoQueue = Errorf(CodeNoQueue, "the queue is not declared")
+	// ErrFrozen: the request was refused because the cluster is frozen, or about to be. It had no effect.
+	ErrFrozen = Errorf(CodeFrozen, "the cluster is frozen, and accepts no change; try again later")
+	// ErrPaused: the request was refused because the cluster is paused. Nothing was done.
+	ErrPaused = Errorf(CodePaused, `the cluster is paused after its restore; nothing runs until "reprise cluster resume"`)
+	// ErrNoSpace: the request was refused because the disks are nearly full. Nothing was done.
+	ErrNoSpace = Errorf(CodeNoSpace, "too little space on the disks of the cluster")
+	// ErrCursor says that a cursor is no place in the stream.
+	ErrCursor = history.ErrCursor
+	// ErrIndex says that a [WriteRequest] leaves a gap, or has other items than those stored at its index.
+	ErrIndex = history.ErrIndex
+	// ErrHubLimit: a limit of the task hub refuses the start. Nothing was done. It is a [LimitError].
+	ErrHubLimit = Errorf(CodeLimited, "the task hub takes no start now")
 )
-
-// ErrFrozen: the request was refused because the cluster is frozen, or about to be. It had no effect.
-var ErrFrozen = errors.New("the cluster is frozen, and accepts no change; try again later")
-
-// ErrPaused: the request was refused because the cluster is paused. Nothing was done.
-var ErrPaused = errors.New(`the cluster is paused after its restore; nothing runs until "reprise cluster resume"`)
-
-// ErrNoSpace: the request was refused because the disks are nearly full. Nothing was done.
-var ErrNoSpace = errors.New("too little space on the disks of the cluster")
-
-// ErrCursor says that a cursor is no place in the stream.
-var ErrCursor = history.ErrCursor
-
-// ErrIndex says that a [WriteRequest] leaves a gap, or has other items than those stored at its index.
-var ErrIndex = history.ErrIndex
-
-// ErrHubLimit: a limit of the task hub refuses the start. Nothing was done. It is a [LimitError].
-var ErrHubLimit = errors.New("the task hub takes no start now")
 
 // ExpiredError is an [ErrRequestExpired] with the partition's clock. The caller gets it only
 // after that clock is committed: from then on no copy of the request is ever executed. A caller
@@ -85,8 +80,8 @@ type ExpiredError struct{ Clock time.Time }
 
 func (e *ExpiredError) Error() string { return ErrRequestExpired.Error() }
 
-// Is makes it an [ErrRequestExpired].
-func (e *ExpiredError) Is(target error) bool { return target == ErrRequestExpired }
+// Unwrap makes it an [ErrRequestExpired].
+func (e *ExpiredError) Unwrap() error { return ErrRequestExpired }
 
 // LimitError says which limit of a task hub refuses a start, and when a new try may succeed.
 type LimitError struct {
@@ -96,8 +91,8 @@ type LimitError struct {
 
 func (e *LimitError) Error() string { return ErrHubLimit.Error() + ": " + e.Limit }
 
-// Is makes it an [ErrHubLimit].
-func (e *LimitError) Is(target error) bool { return target == ErrHubLimit }
+// Unwrap makes it an [ErrHubLimit], and an [Error] with its RetryAfter.
+func (e *LimitError) Unwrap() error { return withRetryAfter(ErrHubLimit, e.RetryAfter) }
 
 // OverloadError is an [ErrOverloaded] that says that the request had no effect, and when to try again.
 // A leader speaks only for the copy that it has refused. Code that repeats requests must not pass the
@@ -113,5 +108,9 @@ func (e *OverloadError) Error() string {
 	return fmt.Sprintf("%v: %s; nothing was done; try again in %v", ErrOverloaded, e.Reason, e.RetryAfter)
 }
 
-// Is makes it an [ErrOverloaded].
-func (e *OverloadError) Is(target error) bool { return target == ErrOverloaded }
+// Unwrap makes it an [ErrOverloaded], and an [Error] with its RetryAfter.
+func (e *OverloadError) Unwrap() error { return withRetryAfter(ErrOverloaded, e.RetryAfter) }
+
+func withRetryAfter(sentinel error, after time.Duration) error {
+	return &Error{Code: sentinel.(*Error).Code, Message: sentinel.Error(), RetryAfter: after, Err: sentinel}
+}
