@@ -8,7 +8,7 @@ import (
 )
 
 // RequestIdentity makes a request take effect exactly once, however often it is sent, for as long
-// as the leader remembers its answer; see [Limits.AnswerWindow]. A request with the zero value
+// as the leader remembers its answer, by default for ten minutes. A request with the zero value
 // takes effect each time.
 type RequestIdentity struct {
 	ID   string

@@ -62,11 +62,12 @@ type Instance struct {
 	KeptForCheck bool `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
 	Parked string `msgpack:",omitempty"`
-	// Edition is that of [partition.Record].
+	// Edition is the number of the rules that its history records. 0: it records none.
 	Edition int `msgpack:",omitempty"`
 	// Restarts are the runs that restarts have replaced.
 	Restarts []history.RestartedRun `msgpack:",omitempty"`
-	// Ancestors and FirstCreated are those of [partition.Record].
+	// Ancestors are some orchestrations above the parent. FirstCreated is when the oldest run began that this one has
+	// replaced.
 	Ancestors    []history.InstanceID `msgpack:",omitempty"`
 	FirstCreated time.Time            `msgpack:",omitempty"`
 	// Earlier are the executions before this one whose histories are kept, oldest first. Lists leave them out.
@@ -80,16 +81,16 @@ type Instance struct {
 	// Suspended is when the instance was suspended, for SuspendReason. Zero: it is not suspended.
 	Suspended     time.Time `msgpack:",omitempty"`
 	SuspendReason string    `msgpack:",omitempty"`
-	// SuspendsChildren is that of [partition.Record].
+	// SuspendsChildren is set if its own suspension covers its children.
 	SuspendsChildren bool `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
 	// Quiet is set if such a worker has taken the last turn with code that lacks recorded steps.
 	Quiet bool `msgpack:",omitempty"`
-	// Release and OtherReleases are those of [partition.Record].
+	// Release has run the orchestrator last. OtherReleases have run earlier turns, attempts or children.
 	Release       string   `msgpack:",omitempty"`
 	OtherReleases []string `msgpack:",omitempty"`
-	// BelowSaga is that of [partition.Record].
+	// BelowSaga is set if a saga above the instance may undo its work.
 	BelowSaga bool `msgpack:",omitempty"`
 	// Queue is where the run needs a place, without the limits. Nil: nowhere.
 	Queue *history.QueueEntry `msgpack:",omitempty"`
@@ -112,5 +113,5 @@ func (in *Instance) Bytes() int {
 	return n + len(in.Release)
 }
 
-// StaysWithRelease is [partition.Record.StaysWithRelease].
+// StaysWithRelease reports whether the run and its calls belong to the release that has made its inputs.
 func (in Instance) StaysWithRelease() bool { return in.Edition > 0 }

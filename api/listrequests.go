@@ -13,7 +13,7 @@ type InstancesRequest struct {
 	Filter    history.Filter
 	After     history.ListPosition // Next of the page before; zero: the first page
 	Limit     int                  // instances in a page; a page may be shorter
-	Below     history.InstanceID   `msgpack:",omitempty"` // see [partition.Search]; it needs [history.UnhandledLevel]
+	Below     history.InstanceID   `msgpack:",omitempty"` // only descendants of this instance; it needs [history.UnhandledLevel]
 	Payloads  bool                 // read also their input, output and custom status
 }
 
@@ -70,7 +70,7 @@ type EndedPage struct {
 type SampleRequest struct {
 	Partition uint32
 	Hub       history.TaskHub
-	Records   int // as in [partition.Sample]
+	Records   int // about how many records to read of each index
 }
 
 // CodeAnswer says which code the open orchestrations of a partition need.
@@ -79,7 +79,8 @@ type CodeAnswer struct {
 	Incomplete bool // as in [InstancesPage]
 }
 
-// ReleasesRequest has the arguments of [partition.Sample.ReleaseRuns].
+// ReleasesRequest asks how the runs of each release fare: up to Open of the open runs, and a sample of those that
+// have begun since a time.
 type ReleasesRequest struct {
 	Sample SampleRequest
 	Open   int

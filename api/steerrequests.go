@@ -71,8 +71,8 @@ type RewindFindings struct {
 // RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.
 func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history.Completed }
 
-// LetFailRequest lets an instance fail that is parked instead: for [ErrPanicked] or [ErrMismatch]. Of an entity,
-// only the operation fails that has panicked.
+// LetFailRequest lets an instance fail that is parked instead: its code has panicked, or does not fit its history.
+// Of an entity, only the operation fails that has panicked.
 type LetFailRequest struct {
 	Instance InstanceRef
 	Run      Run
