@@ -45,7 +45,7 @@ func ReadStored(r Reader, a Address, e history.ExecutionID, from, to int64, fn f
 			if err != nil {
 				return false, episodeError(a, episode, err)
 			}
-			stored.Payloads = append(stored.Payloads, history.PayloadRow{uint64(ref.id), p})
+			stored.Payloads = append(stored.Payloads, history.PayloadRow{ID: uint64(ref.id), Data: p})
 		}
 		return fn(episode, row.events, stored), nil
 	})

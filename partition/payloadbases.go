@@ -174,7 +174,7 @@ func (w *payloadWriter) add(p []byte, sent bool) (payloadRef, error) {
 		next.id, next.rows, next.cost = next.id|1, base.rows, base.cost
 	}
 	next.rows, next.cost = next.rows+1, next.cost+len(data)+chainRowBytes
-	w.rows = append(w.rows, history.PayloadRow{uint64(next.id), data})
+	w.rows = append(w.rows, history.PayloadRow{ID: uint64(next.id), Data: data})
 	if next.follow(w.supersede(best, p), w.at, sent); next.seenAt > 0 {
 		next.marks = delta.MarksOf(best.diff)
 	}
