@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -234,6 +235,9 @@ func (r *repetition) accepted(e ending) bool {
 func (r *repetition) learn(ctx context.Context, l *link, e ending) error {
 	r.met = r.met || e.reached
 	r.tls = r.tls && errors.Is(e.err, ErrTLS)
+	if errors.Is(e.err, ErrNotSupported) && slices.ContainsFunc(r.candidates, (*link).ready) {
+		return nil // during an upgrade, another node may know the call
+	}
 	r.unsure = r.unsure || !e.undone
 	if ctx.Err() != nil && !r.met {
 		return fmt.Errorf("%s: %w: %s: %w", r.what, ErrUnavailable, l.address, e.err)

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/wire"
 )
@@ -36,11 +36,11 @@ func decryptUnary(ctx context.Context, method string, req, reply any, conn *grpc
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
 	sealed := proto.Clone(req.(proto.Message))
-	sealing(codec).apply(sealed.ProtoReflect())
+	convert(sealing(codec), sealed.ProtoReflect())
 	if err := invoke(ctx, method, sealed, reply, conn, opts...); err != nil {
 		return err
 	}
-	opening(codec).apply(reply.(proto.Message).ProtoReflect())
+	convert(opening(codec), reply.(proto.Message).ProtoReflect())
 	return nil
 }
 
@@ -55,7 +55,7 @@ func decryptStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.Client
 
 type decryptedStream struct {
 	grpc.ClientStream
-	opening conversion
+	opening api.Conversion
 }
 
 // RecvMsg implements [grpc.ClientStream].
@@ -63,25 +63,22 @@ func (s decryptedStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return err
 	}
-	s.opening.apply(m.(proto.Message).ProtoReflect())
+	convert(s.opening, m.(proto.Message).ProtoReflect())
 	return nil
 }
 
-// conversion changes all payloads and failures of a message.
-type conversion struct {
-	payload func(history.Payload) history.Payload
-	failure func(*history.Failure) *history.Failure
+func sealing(c *envelope.Codec) api.Conversion {
+	return api.Conversion{Payload: c.Keys.Seal, Failure: c.SealWithFields}
 }
 
-func sealing(c *envelope.Codec) conversion { return conversion{c.Keys.Seal, c.SealWithFields} }
-
-func opening(c *envelope.Codec) conversion {
-	return conversion{c.Keys.OpenIfPossible, c.OpenWithFields}
+func opening(c *envelope.Codec) api.Conversion {
+	return api.Conversion{Payload: c.Keys.OpenIfPossible, Failure: c.OpenWithFields}
 }
 
-func (c conversion) apply(m protoreflect.Message) {
+// convert changes all payloads and failures of a protobuf message.
+func convert(c api.Conversion, m protoreflect.Message) {
 	if details, ok := m.Interface().(*durabletask.TaskFailureDetails); ok {
-		converted := wire.FromFailure(c.failure(wire.Failure(details)))
+		converted := wire.FromFailure(c.Failure(wire.Failure(details)))
 		proto.Reset(details)
 		proto.Merge(details, converted)
 		return
@@ -94,16 +91,16 @@ func (c conversion) apply(m protoreflect.Message) {
 		case f.IsMap(): // no map has payloads
 		case f.IsList():
 			for i := 0; f.Message() != nil && i < v.List().Len(); i++ {
-				c.apply(v.List().Get(i).Message())
+				convert(c, v.List().Get(i).Message())
 			}
 		case f.Message() != nil:
 			if value, ok := v.Message().Interface().(*wrapperspb.BytesValue); !ok {
-				c.apply(v.Message())
+				convert(c, v.Message())
 			} else if wire.HoldsPayload(f) {
-				value.Value = c.payload(value.Value)
+				value.Value = c.Payload(value.Value)
 			}
 		case f.Kind() == protoreflect.BytesKind && wire.HoldsPayload(f):
-			m.Set(f, protoreflect.ValueOfBytes(c.payload(v.Bytes())))
+			m.Set(f, protoreflect.ValueOfBytes(c.Payload(v.Bytes())))
 		}
 		return true
 	})

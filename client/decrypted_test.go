@@ -21,11 +21,11 @@ func TestDecryptedFieldsOfErrors(t *testing.T) {
 	c := &envelope.Codec{Keys: keys, Plain: reprise.JSON}
 	onlyFields := &history.Failure{Message: "declined", Data: keys.Seal(history.Payload(`{"Card":"visa"}`))} // as release 0.6 could store it
 	for _, stored := range []*history.Failure{reprise.FailureOf(c, &declined{"visa"}), onlyFields} {
-		opened := opening(c).failure(&history.Failure{Inner: []*history.Failure{stored}})
+		opened := opening(c).Failure(&history.Failure{Inner: []*history.Failure{stored}})
 		if f := opened.Inner[0]; string(f.Data) != `{"Card":"visa"}` || f.Message != "declined" {
 			t.Errorf("the opened failure is %+v", f)
 		}
-		if f := sealing(c).failure(opened).Inner[0]; !f.Data.Encrypted() {
+		if f := sealing(c).Failure(opened).Inner[0]; !f.Data.Encrypted() {
 			t.Errorf("the sealed failure is %+v", f)
 		}
 	}

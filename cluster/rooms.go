@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
@@ -22,6 +23,9 @@ type (
 	Diagnosis = manage.Diagnosis
 	Hosts     = dispatch.Hosts
 )
+
+// Operations returns the handlers of all operations in package api. They know nothing of roles: servers admit callers first.
+func (n *Node) Operations() api.Handlers { return n.rooms.Operations }
 
 // Runs returns the room that starts, reads, lists and steers orchestrations and entities.
 func (n *Node) Runs() *Runs { return n.rooms.Runs }

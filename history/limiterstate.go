@@ -48,12 +48,12 @@ type LimiterKeyState struct {
 
 // LimiterQuery asks for a limiter and a page of its keys, or one key.
 type LimiterQuery struct {
-	Limiter string
-	Key     *string
+	Limiter string  `json:"limiter"`
+	Key     *string `json:"key,omitempty"`
 	// From is the first key of the page.
-	From string
+	From string `json:"from,omitempty"`
 	// Max bounds the page. 0: 100.
-	Max int
+	Max int `json:"max,omitempty"`
 }
 
 // LimiterDetail answers a [LimiterQuery].
@@ -66,19 +66,19 @@ type LimiterDetail struct {
 
 // LimiterChange changes a limiter, or one of its keys. What is nil or zero stays as it is.
 type LimiterChange struct {
-	Limiter string
-	Key     *string
+	Limiter string  `json:"limiter"`
+	Key     *string `json:"key,omitempty"`
 	// Reset forgets the rates that operators have set, before Set applies. A hold stays.
-	Reset bool
-	Set   RateSettings
+	Reset bool         `json:"reset,omitempty"`
+	Set   RateSettings `json:"set,omitzero"`
 	// Hold closes it for HoldFor, or until Open if that is 0.
-	Hold    bool
-	HoldFor time.Duration
-	Reason  string
+	Hold    bool          `json:"hold,omitempty"`
+	HoldFor time.Duration `json:"holdFor,omitempty"`
+	Reason  string        `json:"reason,omitempty"`
 	// Open ends a hold, also one that an activity has asked for. Without a key, it ends those of all keys.
-	Open bool
+	Open bool `json:"open,omitempty"`
 	// Delete forgets the limiter with its settings. Its next use creates it again.
-	Delete bool
+	Delete bool `json:"delete,omitempty"`
 }
 
 // LimiterWait says why an attempt has no permit yet.

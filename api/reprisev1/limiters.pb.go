@@ -141,67 +141,6 @@ func (x *Rates) GetBurst() int64 {
 	return 0
 }
 
-// RateSettings are what operators have set for a limiter or for a key.
-type RateSettings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Calls         *Quota                 `protobuf:"bytes,1,opt,name=calls,proto3" json:"calls,omitempty"`
-	Units         *Quota                 `protobuf:"bytes,2,opt,name=units,proto3" json:"units,omitempty"`
-	Burst         *int64                 `protobuf:"varint,3,opt,name=burst,proto3,oneof" json:"burst,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RateSettings) Reset() {
-	*x = RateSettings{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RateSettings) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RateSettings) ProtoMessage() {}
-
-func (x *RateSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RateSettings.ProtoReflect.Descriptor instead.
-func (*RateSettings) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *RateSettings) GetCalls() *Quota {
-	if x != nil {
-		return x.Calls
-	}
-	return nil
-}
-
-func (x *RateSettings) GetUnits() *Quota {
-	if x != nil {
-		return x.Units
-	}
-	return nil
-}
-
-func (x *RateSettings) GetBurst() int64 {
-	if x != nil && x.Burst != nil {
-		return *x.Burst
-	}
-	return 0
-}
-
 // Hold says that a limiter grants nothing.
 type Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -217,7 +156,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[3]
+	mi := &file_reprise_v1_limiters_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +168,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[3]
+	mi := &file_reprise_v1_limiters_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +181,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{3}
+	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Hold) GetUntil() *timestamppb.Timestamp {
@@ -266,189 +205,6 @@ func (x *Hold) GetReason() string {
 	return ""
 }
 
-type Limiter struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// declared are the rates of the code.
-	Declared *Rates `protobuf:"bytes,2,opt,name=declared,proto3" json:"declared,omitempty"`
-	// set wins over declared.
-	Set *RateSettings `protobuf:"bytes,3,opt,name=set,proto3" json:"set,omitempty"`
-	// rates are those that apply.
-	Rates *Rates `protobuf:"bytes,4,opt,name=rates,proto3" json:"rates,omitempty"`
-	// hold closes all keys.
-	Hold *Hold `protobuf:"bytes,5,opt,name=hold,proto3" json:"hold,omitempty"`
-	// waiting is about how many attempts wait for a permit.
-	Waiting       int64 `protobuf:"varint,6,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Limiter) Reset() {
-	*x = Limiter{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Limiter) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Limiter) ProtoMessage() {}
-
-func (x *Limiter) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Limiter.ProtoReflect.Descriptor instead.
-func (*Limiter) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Limiter) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Limiter) GetDeclared() *Rates {
-	if x != nil {
-		return x.Declared
-	}
-	return nil
-}
-
-func (x *Limiter) GetSet() *RateSettings {
-	if x != nil {
-		return x.Set
-	}
-	return nil
-}
-
-func (x *Limiter) GetRates() *Rates {
-	if x != nil {
-		return x.Rates
-	}
-	return nil
-}
-
-func (x *Limiter) GetHold() *Hold {
-	if x != nil {
-		return x.Hold
-	}
-	return nil
-}
-
-func (x *Limiter) GetWaiting() int64 {
-	if x != nil {
-		return x.Waiting
-	}
-	return 0
-}
-
-// LimiterKey is a key that is in use, or has settings.
-type LimiterKey struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Set   *RateSettings          `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
-	Rates *Rates                 `protobuf:"bytes,3,opt,name=rates,proto3" json:"rates,omitempty"`
-	Hold  *Hold                  `protobuf:"bytes,4,opt,name=hold,proto3" json:"hold,omitempty"`
-	// calls and units are what was granted in the last window of each.
-	Calls         int64 `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
-	Units         int64 `protobuf:"varint,6,opt,name=units,proto3" json:"units,omitempty"`
-	Waiting       int64 `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *LimiterKey) Reset() {
-	*x = LimiterKey{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *LimiterKey) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*LimiterKey) ProtoMessage() {}
-
-func (x *LimiterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use LimiterKey.ProtoReflect.Descriptor instead.
-func (*LimiterKey) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *LimiterKey) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *LimiterKey) GetSet() *RateSettings {
-	if x != nil {
-		return x.Set
-	}
-	return nil
-}
-
-func (x *LimiterKey) GetRates() *Rates {
-	if x != nil {
-		return x.Rates
-	}
-	return nil
-}
-
-func (x *LimiterKey) GetHold() *Hold {
-	if x != nil {
-		return x.Hold
-	}
-	return nil
-}
-
-func (x *LimiterKey) GetCalls() int64 {
-	if x != nil {
-		return x.Calls
-	}
-	return 0
-}
-
-func (x *LimiterKey) GetUnits() int64 {
-	if x != nil {
-		return x.Units
-	}
-	return 0
-}
-
-func (x *LimiterKey) GetWaiting() int64 {
-	if x != nil {
-		return x.Waiting
-	}
-	return 0
-}
-
 // LimiterWait says why an attempt has no permit yet.
 type LimiterWait struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -463,7 +219,7 @@ type LimiterWait struct {
 
 func (x *LimiterWait) Reset() {
 	*x = LimiterWait{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[6]
+	mi := &file_reprise_v1_limiters_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +231,7 @@ func (x *LimiterWait) String() string {
 func (*LimiterWait) ProtoMessage() {}
 
 func (x *LimiterWait) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[6]
+	mi := &file_reprise_v1_limiters_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +244,7 @@ func (x *LimiterWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimiterWait.ProtoReflect.Descriptor instead.
 func (*LimiterWait) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{6}
+	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *LimiterWait) GetLimiter() string {
@@ -519,376 +275,6 @@ func (x *LimiterWait) GetHold() *Hold {
 	return nil
 }
 
-type ListLimitersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLimitersRequest) Reset() {
-	*x = ListLimitersRequest{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLimitersRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLimitersRequest) ProtoMessage() {}
-
-func (x *ListLimitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLimitersRequest.ProtoReflect.Descriptor instead.
-func (*ListLimitersRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{7}
-}
-
-type ListLimitersResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Limiters      []*Limiter             `protobuf:"bytes,1,rep,name=limiters,proto3" json:"limiters,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLimitersResponse) Reset() {
-	*x = ListLimitersResponse{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLimitersResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLimitersResponse) ProtoMessage() {}
-
-func (x *ListLimitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLimitersResponse.ProtoReflect.Descriptor instead.
-func (*ListLimitersResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *ListLimitersResponse) GetLimiters() []*Limiter {
-	if x != nil {
-		return x.Limiters
-	}
-	return nil
-}
-
-type GetLimiterRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Limiter string                 `protobuf:"bytes,1,opt,name=limiter,proto3" json:"limiter,omitempty"`
-	// key asks for one key. The empty text is a key like any other.
-	Key *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// from is the first key of the page.
-	From string `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
-	// max bounds the page. 0: 100. More than 1000 count as 1000.
-	Max           int64 `protobuf:"varint,4,opt,name=max,proto3" json:"max,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetLimiterRequest) Reset() {
-	*x = GetLimiterRequest{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetLimiterRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetLimiterRequest) ProtoMessage() {}
-
-func (x *GetLimiterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetLimiterRequest.ProtoReflect.Descriptor instead.
-func (*GetLimiterRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *GetLimiterRequest) GetLimiter() string {
-	if x != nil {
-		return x.Limiter
-	}
-	return ""
-}
-
-func (x *GetLimiterRequest) GetKey() string {
-	if x != nil && x.Key != nil {
-		return *x.Key
-	}
-	return ""
-}
-
-func (x *GetLimiterRequest) GetFrom() string {
-	if x != nil {
-		return x.From
-	}
-	return ""
-}
-
-func (x *GetLimiterRequest) GetMax() int64 {
-	if x != nil {
-		return x.Max
-	}
-	return 0
-}
-
-type GetLimiterResponse struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Limiter *Limiter               `protobuf:"bytes,1,opt,name=limiter,proto3" json:"limiter,omitempty"`
-	// keys are sorted. next is the first key of the next page; empty: there is none.
-	Keys          []*LimiterKey `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	Next          string        `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetLimiterResponse) Reset() {
-	*x = GetLimiterResponse{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetLimiterResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetLimiterResponse) ProtoMessage() {}
-
-func (x *GetLimiterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetLimiterResponse.ProtoReflect.Descriptor instead.
-func (*GetLimiterResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *GetLimiterResponse) GetLimiter() *Limiter {
-	if x != nil {
-		return x.Limiter
-	}
-	return nil
-}
-
-func (x *GetLimiterResponse) GetKeys() []*LimiterKey {
-	if x != nil {
-		return x.Keys
-	}
-	return nil
-}
-
-func (x *GetLimiterResponse) GetNext() string {
-	if x != nil {
-		return x.Next
-	}
-	return ""
-}
-
-// What is not set stays as it is.
-type ChangeLimiterRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Limiter string                 `protobuf:"bytes,1,opt,name=limiter,proto3" json:"limiter,omitempty"`
-	// key limits the change to one key.
-	Key *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// reset_rates forgets the rates that operators have set, before set applies. A hold stays.
-	ResetRates bool          `protobuf:"varint,3,opt,name=reset_rates,json=resetRates,proto3" json:"reset_rates,omitempty"`
-	Set        *RateSettings `protobuf:"bytes,4,opt,name=set,proto3" json:"set,omitempty"`
-	// hold closes it for hold_for, or without that until it is opened.
-	Hold    bool                 `protobuf:"varint,5,opt,name=hold,proto3" json:"hold,omitempty"`
-	HoldFor *durationpb.Duration `protobuf:"bytes,6,opt,name=hold_for,json=holdFor,proto3" json:"hold_for,omitempty"`
-	Reason  string               `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	// open ends a hold, also one that an activity has asked for. Without a key, it ends those of all keys.
-	Open bool `protobuf:"varint,8,opt,name=open,proto3" json:"open,omitempty"`
-	// delete forgets the limiter with its settings. Its next use creates it again.
-	Delete        bool `protobuf:"varint,9,opt,name=delete,proto3" json:"delete,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ChangeLimiterRequest) Reset() {
-	*x = ChangeLimiterRequest{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ChangeLimiterRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ChangeLimiterRequest) ProtoMessage() {}
-
-func (x *ChangeLimiterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ChangeLimiterRequest.ProtoReflect.Descriptor instead.
-func (*ChangeLimiterRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ChangeLimiterRequest) GetLimiter() string {
-	if x != nil {
-		return x.Limiter
-	}
-	return ""
-}
-
-func (x *ChangeLimiterRequest) GetKey() string {
-	if x != nil && x.Key != nil {
-		return *x.Key
-	}
-	return ""
-}
-
-func (x *ChangeLimiterRequest) GetResetRates() bool {
-	if x != nil {
-		return x.ResetRates
-	}
-	return false
-}
-
-func (x *ChangeLimiterRequest) GetSet() *RateSettings {
-	if x != nil {
-		return x.Set
-	}
-	return nil
-}
-
-func (x *ChangeLimiterRequest) GetHold() bool {
-	if x != nil {
-		return x.Hold
-	}
-	return false
-}
-
-func (x *ChangeLimiterRequest) GetHoldFor() *durationpb.Duration {
-	if x != nil {
-		return x.HoldFor
-	}
-	return nil
-}
-
-func (x *ChangeLimiterRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *ChangeLimiterRequest) GetOpen() bool {
-	if x != nil {
-		return x.Open
-	}
-	return false
-}
-
-func (x *ChangeLimiterRequest) GetDelete() bool {
-	if x != nil {
-		return x.Delete
-	}
-	return false
-}
-
-type ChangeLimiterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Limiter       *Limiter               `protobuf:"bytes,1,opt,name=limiter,proto3" json:"limiter,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ChangeLimiterResponse) Reset() {
-	*x = ChangeLimiterResponse{}
-	mi := &file_reprise_v1_limiters_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ChangeLimiterResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ChangeLimiterResponse) ProtoMessage() {}
-
-func (x *ChangeLimiterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_limiters_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ChangeLimiterResponse.ProtoReflect.Descriptor instead.
-func (*ChangeLimiterResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_limiters_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *ChangeLimiterResponse) GetLimiter() *Limiter {
-	if x != nil {
-		return x.Limiter
-	}
-	return nil
-}
-
 var File_reprise_v1_limiters_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_limiters_proto_rawDesc = "" +
@@ -901,70 +287,17 @@ const file_reprise_v1_limiters_proto_rawDesc = "" +
 	"\x05Rates\x12'\n" +
 	"\x05calls\x18\x01 \x01(\v2\x11.reprise.v1.QuotaR\x05calls\x12'\n" +
 	"\x05units\x18\x02 \x01(\v2\x11.reprise.v1.QuotaR\x05units\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\x85\x01\n" +
-	"\fRateSettings\x12'\n" +
-	"\x05calls\x18\x01 \x01(\v2\x11.reprise.v1.QuotaR\x05calls\x12'\n" +
-	"\x05units\x18\x02 \x01(\v2\x11.reprise.v1.QuotaR\x05units\x12\x19\n" +
-	"\x05burst\x18\x03 \x01(\x03H\x00R\x05burst\x88\x01\x01B\b\n" +
-	"\x06_burst\"q\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"q\n" +
 	"\x04Hold\x120\n" +
 	"\x05until\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xe1\x01\n" +
-	"\aLimiter\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
-	"\bdeclared\x18\x02 \x01(\v2\x11.reprise.v1.RatesR\bdeclared\x12*\n" +
-	"\x03set\x18\x03 \x01(\v2\x18.reprise.v1.RateSettingsR\x03set\x12'\n" +
-	"\x05rates\x18\x04 \x01(\v2\x11.reprise.v1.RatesR\x05rates\x12$\n" +
-	"\x04hold\x18\x05 \x01(\v2\x10.reprise.v1.HoldR\x04hold\x12\x18\n" +
-	"\awaiting\x18\x06 \x01(\x03R\awaiting\"\xdf\x01\n" +
-	"\n" +
-	"LimiterKey\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x03set\x18\x02 \x01(\v2\x18.reprise.v1.RateSettingsR\x03set\x12'\n" +
-	"\x05rates\x18\x03 \x01(\v2\x11.reprise.v1.RatesR\x05rates\x12$\n" +
-	"\x04hold\x18\x04 \x01(\v2\x10.reprise.v1.HoldR\x04hold\x12\x14\n" +
-	"\x05calls\x18\x05 \x01(\x03R\x05calls\x12\x14\n" +
-	"\x05units\x18\x06 \x01(\x03R\x05units\x12\x18\n" +
-	"\awaiting\x18\a \x01(\x03R\awaiting\"\x88\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x88\x01\n" +
 	"\vLimiterWait\x12\x18\n" +
 	"\alimiter\x18\x01 \x01(\tR\alimiter\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12'\n" +
 	"\x05rates\x18\x03 \x01(\v2\x11.reprise.v1.RatesR\x05rates\x12$\n" +
-	"\x04hold\x18\x04 \x01(\v2\x10.reprise.v1.HoldR\x04hold\"\x15\n" +
-	"\x13ListLimitersRequest\"G\n" +
-	"\x14ListLimitersResponse\x12/\n" +
-	"\blimiters\x18\x01 \x03(\v2\x13.reprise.v1.LimiterR\blimiters\"r\n" +
-	"\x11GetLimiterRequest\x12\x18\n" +
-	"\alimiter\x18\x01 \x01(\tR\alimiter\x12\x15\n" +
-	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\x12\x10\n" +
-	"\x03max\x18\x04 \x01(\x03R\x03maxB\x06\n" +
-	"\x04_key\"\x83\x01\n" +
-	"\x12GetLimiterResponse\x12-\n" +
-	"\alimiter\x18\x01 \x01(\v2\x13.reprise.v1.LimiterR\alimiter\x12*\n" +
-	"\x04keys\x18\x02 \x03(\v2\x16.reprise.v1.LimiterKeyR\x04keys\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\tR\x04next\"\xaa\x02\n" +
-	"\x14ChangeLimiterRequest\x12\x18\n" +
-	"\alimiter\x18\x01 \x01(\tR\alimiter\x12\x15\n" +
-	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x1f\n" +
-	"\vreset_rates\x18\x03 \x01(\bR\n" +
-	"resetRates\x12*\n" +
-	"\x03set\x18\x04 \x01(\v2\x18.reprise.v1.RateSettingsR\x03set\x12\x12\n" +
-	"\x04hold\x18\x05 \x01(\bR\x04hold\x124\n" +
-	"\bhold_for\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\aholdFor\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\x12\x12\n" +
-	"\x04open\x18\b \x01(\bR\x04open\x12\x16\n" +
-	"\x06delete\x18\t \x01(\bR\x06deleteB\x06\n" +
-	"\x04_key\"F\n" +
-	"\x15ChangeLimiterResponse\x12-\n" +
-	"\alimiter\x18\x01 \x01(\v2\x13.reprise.v1.LimiterR\alimiter2\x86\x02\n" +
-	"\x0eLimiterService\x12Q\n" +
-	"\fListLimiters\x12\x1f.reprise.v1.ListLimitersRequest\x1a .reprise.v1.ListLimitersResponse\x12K\n" +
-	"\n" +
-	"GetLimiter\x12\x1d.reprise.v1.GetLimiterRequest\x1a\x1e.reprise.v1.GetLimiterResponse\x12T\n" +
-	"\rChangeLimiter\x12 .reprise.v1.ChangeLimiterRequest\x1a!.reprise.v1.ChangeLimiterResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\x04hold\x18\x04 \x01(\v2\x10.reprise.v1.HoldR\x04holdB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_limiters_proto_rawDescOnce sync.Once
@@ -978,57 +311,27 @@ func file_reprise_v1_limiters_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_limiters_proto_rawDescData
 }
 
-var file_reprise_v1_limiters_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_reprise_v1_limiters_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_reprise_v1_limiters_proto_goTypes = []any{
 	(*Quota)(nil),                 // 0: reprise.v1.Quota
 	(*Rates)(nil),                 // 1: reprise.v1.Rates
-	(*RateSettings)(nil),          // 2: reprise.v1.RateSettings
-	(*Hold)(nil),                  // 3: reprise.v1.Hold
-	(*Limiter)(nil),               // 4: reprise.v1.Limiter
-	(*LimiterKey)(nil),            // 5: reprise.v1.LimiterKey
-	(*LimiterWait)(nil),           // 6: reprise.v1.LimiterWait
-	(*ListLimitersRequest)(nil),   // 7: reprise.v1.ListLimitersRequest
-	(*ListLimitersResponse)(nil),  // 8: reprise.v1.ListLimitersResponse
-	(*GetLimiterRequest)(nil),     // 9: reprise.v1.GetLimiterRequest
-	(*GetLimiterResponse)(nil),    // 10: reprise.v1.GetLimiterResponse
-	(*ChangeLimiterRequest)(nil),  // 11: reprise.v1.ChangeLimiterRequest
-	(*ChangeLimiterResponse)(nil), // 12: reprise.v1.ChangeLimiterResponse
-	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(*Hold)(nil),                  // 2: reprise.v1.Hold
+	(*LimiterWait)(nil),           // 3: reprise.v1.LimiterWait
+	(*durationpb.Duration)(nil),   // 4: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
 }
 var file_reprise_v1_limiters_proto_depIdxs = []int32{
-	13, // 0: reprise.v1.Quota.window:type_name -> google.protobuf.Duration
-	0,  // 1: reprise.v1.Rates.calls:type_name -> reprise.v1.Quota
-	0,  // 2: reprise.v1.Rates.units:type_name -> reprise.v1.Quota
-	0,  // 3: reprise.v1.RateSettings.calls:type_name -> reprise.v1.Quota
-	0,  // 4: reprise.v1.RateSettings.units:type_name -> reprise.v1.Quota
-	14, // 5: reprise.v1.Hold.until:type_name -> google.protobuf.Timestamp
-	1,  // 6: reprise.v1.Limiter.declared:type_name -> reprise.v1.Rates
-	2,  // 7: reprise.v1.Limiter.set:type_name -> reprise.v1.RateSettings
-	1,  // 8: reprise.v1.Limiter.rates:type_name -> reprise.v1.Rates
-	3,  // 9: reprise.v1.Limiter.hold:type_name -> reprise.v1.Hold
-	2,  // 10: reprise.v1.LimiterKey.set:type_name -> reprise.v1.RateSettings
-	1,  // 11: reprise.v1.LimiterKey.rates:type_name -> reprise.v1.Rates
-	3,  // 12: reprise.v1.LimiterKey.hold:type_name -> reprise.v1.Hold
-	1,  // 13: reprise.v1.LimiterWait.rates:type_name -> reprise.v1.Rates
-	3,  // 14: reprise.v1.LimiterWait.hold:type_name -> reprise.v1.Hold
-	4,  // 15: reprise.v1.ListLimitersResponse.limiters:type_name -> reprise.v1.Limiter
-	4,  // 16: reprise.v1.GetLimiterResponse.limiter:type_name -> reprise.v1.Limiter
-	5,  // 17: reprise.v1.GetLimiterResponse.keys:type_name -> reprise.v1.LimiterKey
-	2,  // 18: reprise.v1.ChangeLimiterRequest.set:type_name -> reprise.v1.RateSettings
-	13, // 19: reprise.v1.ChangeLimiterRequest.hold_for:type_name -> google.protobuf.Duration
-	4,  // 20: reprise.v1.ChangeLimiterResponse.limiter:type_name -> reprise.v1.Limiter
-	7,  // 21: reprise.v1.LimiterService.ListLimiters:input_type -> reprise.v1.ListLimitersRequest
-	9,  // 22: reprise.v1.LimiterService.GetLimiter:input_type -> reprise.v1.GetLimiterRequest
-	11, // 23: reprise.v1.LimiterService.ChangeLimiter:input_type -> reprise.v1.ChangeLimiterRequest
-	8,  // 24: reprise.v1.LimiterService.ListLimiters:output_type -> reprise.v1.ListLimitersResponse
-	10, // 25: reprise.v1.LimiterService.GetLimiter:output_type -> reprise.v1.GetLimiterResponse
-	12, // 26: reprise.v1.LimiterService.ChangeLimiter:output_type -> reprise.v1.ChangeLimiterResponse
-	24, // [24:27] is the sub-list for method output_type
-	21, // [21:24] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	4, // 0: reprise.v1.Quota.window:type_name -> google.protobuf.Duration
+	0, // 1: reprise.v1.Rates.calls:type_name -> reprise.v1.Quota
+	0, // 2: reprise.v1.Rates.units:type_name -> reprise.v1.Quota
+	5, // 3: reprise.v1.Hold.until:type_name -> google.protobuf.Timestamp
+	1, // 4: reprise.v1.LimiterWait.rates:type_name -> reprise.v1.Rates
+	2, // 5: reprise.v1.LimiterWait.hold:type_name -> reprise.v1.Hold
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_limiters_proto_init() }
@@ -1036,18 +339,15 @@ func file_reprise_v1_limiters_proto_init() {
 	if File_reprise_v1_limiters_proto != nil {
 		return
 	}
-	file_reprise_v1_limiters_proto_msgTypes[2].OneofWrappers = []any{}
-	file_reprise_v1_limiters_proto_msgTypes[9].OneofWrappers = []any{}
-	file_reprise_v1_limiters_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_limiters_proto_rawDesc), len(file_reprise_v1_limiters_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   4,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   0,
 		},
 		GoTypes:           file_reprise_v1_limiters_proto_goTypes,
 		DependencyIndexes: file_reprise_v1_limiters_proto_depIdxs,

@@ -12,17 +12,6 @@ import (
 	"time"
 )
 
-// Subject says what a call is about.
-type Subject struct {
-	Instance string `json:"instance,omitempty"`
-	Node     string `json:"node,omitempty"`
-	Job      string `json:"job,omitempty"` // its ID, and what it does to how many instances
-	Schedule string `json:"schedule,omitempty"`
-	Queue    string `json:"queue,omitempty"`
-	Limiter  string `json:"limiter,omitempty"`
-	Change   string `json:"change,omitempty"` // what the call does to the queue or limiter, or the choices for a rewind
-}
-
 // Record is a line of the audit log. Programs read it, so names never change.
 type Record struct {
 	Time     time.Time `json:"time"`               // when the call came

@@ -336,7 +336,7 @@ func (a *Admission) End(result string, about Subject) {
 			a.revoke(nil)
 		}
 	}
-	if a.refusal == nil && !c.records(a.call.Needs) {
+	if !a.Recorded() {
 		return
 	}
 	r := a.record(result, about)
@@ -360,7 +360,12 @@ func (a *Admission) End(result string, about Subject) {
 }
 
 // records reports whether an admitted call goes into the audit log.
-func (c *Control) records(need Need) bool { return c.audit != nil && need.recorded() }
+func (c *Control) records(need Need) bool { return c.audit != nil && isRecorded(need) }
+
+// Recorded reports whether [Admission.End] may write a record. If not, it does not look at its arguments.
+func (a *Admission) Recorded() bool {
+	return a != nil && (a.refusal != nil || a.control.records(a.call.Needs))
+}
 
 func (a *Admission) record(result string, about Subject) Record {
 	r := Record{

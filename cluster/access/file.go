@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	values "github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/yamlfile"
@@ -157,7 +158,7 @@ func (c *Caller) addRoles(n *yaml.Node) error {
 			}
 		}
 		return eachWord(value, func(name string) error {
-			role, err := parseRole(strings.ToLower(name))
+			role, err := api.ParseRole(strings.ToLower(name))
 			if role == Backup && key.Value != everyHub {
 				err = errors.New(`a backup has all task hubs, so the role backup is only for all of them: {"*": backup}`)
 			}

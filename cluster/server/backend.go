@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
@@ -21,6 +22,9 @@ import (
 // safe for concurrent use. Errors are those of partition/leader, [cluster.ErrUnavailable] and
 // those of the context.
 type Backend interface {
+	// Operations returns the handlers for the table of operations.
+	Operations() api.Handlers
+
 	// Orchestrations.
 
 	// StartInstance returns when the start is committed.
@@ -125,9 +129,6 @@ type Backend interface {
 	Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error)
 	DeclareQueue(context.Context, history.TaskHub, history.QueueDeclaration, leader.RequestIdentity) (follows bool, _ error)
 	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
-	Limiters(context.Context, history.TaskHub) ([]history.LimiterState, error)
-	Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error)
-	ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, leader.RequestIdentity) (history.LimiterState, error)
 
 	// Task hubs and their releases.
 

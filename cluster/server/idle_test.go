@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
@@ -23,6 +24,8 @@ import (
 type idle struct{ Backend }
 
 var errIdle = errors.New("the backend of the test does not do this")
+
+func (idle) Operations() api.Handlers { return nil }
 
 func (idle) Send(context.Context, leader.SendRequest) (leader.SendAnswer, error) {
 	return leader.SendAnswer{}, errIdle
@@ -113,15 +116,6 @@ func (idle) DeclareQueue(context.Context, history.TaskHub, history.QueueDeclarat
 }
 func (idle) ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error) {
 	return history.QueueState{}, errIdle
-}
-func (idle) Limiters(context.Context, history.TaskHub) ([]history.LimiterState, error) {
-	return nil, errIdle
-}
-func (idle) Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error) {
-	return history.LimiterDetail{}, errIdle
-}
-func (idle) ChangeLimiter(context.Context, history.TaskHub, history.LimiterChange, leader.RequestIdentity) (history.LimiterState, error) {
-	return history.LimiterState{}, errIdle
 }
 func (idle) TaskHub(context.Context, history.TaskHub) (cluster.TaskHub, error) {
 	return cluster.TaskHub{}, errIdle

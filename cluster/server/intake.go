@@ -54,6 +54,9 @@ func kindOf(method string) intake.Kind {
 		reprisev1.ForkService_ForkInstance_FullMethodName:
 		return intake.Adding
 	}
+	if op := operationOf(method); op != nil && op.Adds {
+		return intake.Adding
+	}
 	if waits[method] {
 		return intake.Waiting
 	}
@@ -109,6 +112,9 @@ func (s *Server) withinStream(ctx context.Context, method string, handle func() 
 }
 
 func sizeOf(message any) int {
+	if r, ok := message.(*operationRequest); ok {
+		return r.bytes
+	}
 	m, _ := message.(proto.Message)
 	return proto.Size(m)
 }

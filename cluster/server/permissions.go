@@ -9,6 +9,7 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -38,7 +39,7 @@ var (
 
 // permissions has a row for each method; a test checks that. Without a row, only those who may do
 // everything could call the method.
-var permissions = map[string]access.Need{
+var permissions = withOperations(func(op *api.Operation) api.Need { return op.Need }, map[string]access.Need{
 	healthgrpc.Health_Check_FullMethodName: public,
 	healthgrpc.Health_List_FullMethodName:  public,
 	healthgrpc.Health_Watch_FullMethodName: public,
@@ -166,10 +167,6 @@ var permissions = map[string]access.Need{
 	reprisev1.QueueService_ChangeQueue_FullMethodName:  operator,
 	reprisev1.QueueService_DeclareQueue_FullMethodName: worker, // its code can do the same by starting a child
 
-	reprisev1.LimiterService_ListLimiters_FullMethodName:  reader,
-	reprisev1.LimiterService_GetLimiter_FullMethodName:    reader,
-	reprisev1.LimiterService_ChangeLimiter_FullMethodName: operator,
-
 	reprisev1.StreamService_ReadStream_FullMethodName:  reader,
 	reprisev1.StreamService_ListStreams_FullMethodName: reader,
 
@@ -193,7 +190,7 @@ var permissions = map[string]access.Need{
 	reprisev1.BackupService_BeginBackup_FullMethodName: backsUp,
 	reprisev1.BackupService_ReadBackup_FullMethodName:  readsBackup,
 	reprisev1.BackupService_EndBackup_FullMethodName:   backsUp,
-}
+})
 
 // callOf describes a call for the access control. The request is nil if it has not been read yet.
 func (s *Server) callOf(ctx context.Context, method string, req any) access.Call {
@@ -203,6 +200,9 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	need, ok := permissions[method]
 	if !ok {
 		need = adminOfAll
+	}
+	if r, ok := req.(*operationRequest); ok {
+		need = r.op.NeedFor(r.value)
 	}
 	if job, ok := req.(*reprisev1.StartJobRequest); ok && actions.Of(job.GetChange().GetAction()).Admin {
 		need = admin
@@ -270,6 +270,8 @@ func (s *Server) credentialsOf(ctx context.Context) access.Credentials {
 // changedHub returns the task hub whose settings a call changes, for the audit log.
 func changedHub(req any) string {
 	switch m := req.(type) {
+	case *operationRequest:
+		return api.SubjectOf(m.value).TaskHub
 	case *reprisev1.SetTaskHubRequest:
 		return m.GetName()
 	case *reprisev1.DeleteTaskHubRequest:
@@ -281,6 +283,10 @@ func changedHub(req any) string {
 // subjectOf returns what a call is about, for the audit log. The node may have made the ID of a new
 // instance, which is then in the answer.
 func subjectOf(req, answer any) (about access.Subject) {
+	if r, ok := req.(*operationRequest); ok && r.err == nil {
+		a, _ := answer.(operationAnswer)
+		return api.Audited(r.value, a.value)
+	}
 	if name := scheduleOf(req); name != "" {
 		return access.Subject{Schedule: name}
 	}
@@ -289,8 +295,6 @@ func subjectOf(req, answer any) (about access.Subject) {
 		return subjectOfQueue(wire.QueueChange(m))
 	case *reprisev1.DeclareQueueRequest:
 		return subjectOfQueue(declaration(m))
-	case *reprisev1.ChangeLimiterRequest:
-		return subjectOfLimiter(wire.LimiterChange(m))
 	case *reprisev1.SetCanaryRequest:
 		if c := m.GetCanary(); c != nil {
 			return access.Subject{Change: fmt.Sprintf("percent=%v auto-stop=%t release=%q", c.GetPercent(), c.GetAutoStop(), c.GetRelease())}

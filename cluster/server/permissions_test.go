@@ -128,9 +128,9 @@ const mayCall = `
 /reprise.v1.QueueService/ListQueues              read operate administer root node
 /reprise.v1.QueuedStartService/ExecuteQueued     operate administer root node
 /reprise.v1.QueuedStartService/StartQueued       operate administer root node
-/reprise.v1.LimiterService/ChangeLimiter         operate administer root node
-/reprise.v1.LimiterService/GetLimiter            read operate administer root node
-/reprise.v1.LimiterService/ListLimiters          read operate administer root node
+/reprise.v1.Operations/ChangeLimiter         operate administer root node
+/reprise.v1.Operations/GetLimiter            read operate administer root node
+/reprise.v1.Operations/ListLimiters          read operate administer root node
 /reprise.v1.ReceiptService/RaiseWithReceipt      operate administer root node
 /reprise.v1.ReceiptService/SignalWithReceipt     operate administer root node
 /reprise.v1.ReceiptService/StartWithReceipt      operate administer root node

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
@@ -15,15 +16,24 @@ import (
 // checkPlain refuses a request that would store a plain payload in a task hub whose code encrypts.
 func (s *Server) checkPlain(ctx context.Context, call *access.Call, req any) error {
 	node, ok := s.backend.(interface{ RefusesPlain(history.TaskHub) bool })
-	m, isMessage := req.(proto.Message)
-	if !ok || !isMessage || call.Needs.Role&access.Work == 0 || call.Needs.Where != access.InHub { // readers store nothing
+	if !ok || call.Needs.Role&access.Work == 0 || call.Needs.Where != access.InHub { // readers store nothing
 		return nil
 	}
 	if strings.HasPrefix(call.Method, "/TaskHubSidecarService/Complete") { // this node may not know the worker yet
 		return nil
 	}
-	if hub := history.TaskHub(call.TaskHub); first(ctx, wire.PlainOnPurpose) == "" && node.RefusesPlain(hub) && wire.HasPlain(m.ProtoReflect()) {
+	if hub := history.TaskHub(call.TaskHub); first(ctx, wire.PlainOnPurpose) == "" && node.RefusesPlain(hub) && hasPlain(req) {
 		return cluster.PlainRefusal(hub)
 	}
 	return nil
+}
+
+func hasPlain(req any) bool {
+	switch m := req.(type) {
+	case *operationRequest:
+		return m.err == nil && api.HasPlain(m.value)
+	case proto.Message:
+		return wire.HasPlain(m.ProtoReflect())
+	}
+	return false
 }

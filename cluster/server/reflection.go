@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 )
 
@@ -30,12 +31,22 @@ const (
 // registerReflection lets tools such as grpcurl ask for the services of the server.
 func (s *Server) registerReflection(with grpc.ServiceRegistrar) {
 	options := reflection.ServerOptions{
-		Services:           s.grpc,
+		Services:           protobufServices{s.grpc},
 		DescriptorResolver: servedFiles(sync.OnceValues(func() (*protoregistry.Files, error) { return filesOf(s.grpc) })),
 		ExtensionResolver:  new(protoregistry.Types),
 	}
 	reflectionv1.RegisterServerReflectionServer(with, reflection.NewServerV1(options))
 	reflectionv1alpha.RegisterServerReflectionServer(with, reflection.NewServer(options))
+}
+
+// protobufServices are the services that have proto files. The OpenAPI description has the operations.
+type protobufServices struct{ server *grpc.Server }
+
+// GetServiceInfo implements [reflection.ServiceInfoProvider].
+func (p protobufServices) GetServiceInfo() map[string]grpc.ServiceInfo {
+	all := p.server.GetServiceInfo()
+	delete(all, api.GRPCService)
+	return all
 }
 
 // readReflection reads the questions of a stream of reflection. Tools keep it open while they are idle, so a read ends
@@ -79,7 +90,7 @@ func (f servedFiles) FindDescriptorByName(name protoreflect.FullName) (protorefl
 // filesOf returns the proto files of a server's services, with all that they import.
 func filesOf(server *grpc.Server) (*protoregistry.Files, error) {
 	files := new(protoregistry.Files)
-	for name, info := range server.GetServiceInfo() {
+	for name, info := range (protobufServices{server}).GetServiceInfo() {
 		var file protoreflect.FileDescriptor
 		var err error
 		if name == durabletask.TaskHubSidecarService_ServiceDesc.ServiceName {

@@ -46,7 +46,7 @@ func TestReflectionDescribesAllServices(t *testing.T) {
 	for _, version := range []string{reflectionMethod, alphaReflectionMethod} {
 		list, err := askAbout(reflecting(t, conn, version), "")
 		listed := list.GetListServicesResponse().GetService()
-		if err != nil || len(listed) != len(s.grpc.GetServiceInfo()) {
+		if err != nil || len(listed) != len(protobufServices{s.grpc}.GetServiceInfo()) {
 			t.Fatalf("%s lists %v, %v", version, listed, err)
 		}
 		for _, entry := range listed {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/memory"
 )
@@ -28,3 +29,4 @@ type rooms struct {
 }
 
 func (r rooms) MemoryBudget() memory.Budget { return r.node.MemoryBudget() }
+func (r rooms) Operations() api.Handlers    { return r.node.Operations() }

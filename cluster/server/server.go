@@ -122,12 +122,14 @@ func NewFor(b Backend, c Config) *Server {
 		// goroutines and do not wait.
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.UnaryInterceptor(s.unary(c.Logger)),
-		grpc.ChainStreamInterceptor(s.metrics.stream, s.stream(c.Logger)),
+		grpc.ChainStreamInterceptor(refuseUnknown, s.metrics.stream, s.stream(c.Logger)),
+		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return nil }), // refuseUnknown answers
 		grpc.Creds(transportOf(b, c.TLS)),
 	}
 	s.grpc = grpc.NewServer(options...)
 	s.methods = map[string]unaryMethod{}
 	services := doorman{s, c.Logger}
+	services.RegisterService(s.operationsService(), nil)
 	reprisev1.RegisterCallServiceServer(services, &callService{server: s, log: c.Logger})
 	durabletask.RegisterTaskHubSidecarServiceServer(services, &taskHubService{backend: b})
 	reprisev1.RegisterRepriseServiceServer(services, &repriseService{backend: b})
@@ -145,7 +147,6 @@ func NewFor(b Backend, c Config) *Server {
 	reprisev1.RegisterPreviewServiceServer(services, &previewService{backend: b, guarded: s.access != nil})
 	reprisev1.RegisterScheduleServiceServer(services, &scheduleService{backend: b})
 	reprisev1.RegisterQueueServiceServer(services, &queueService{backend: b})
-	reprisev1.RegisterLimiterServiceServer(services, &limiterService{backend: b})
 	reprisev1.RegisterStreamServiceServer(services, &streamService{server: s, backend: b})
 	reprisev1.RegisterBackupServiceServer(services, &backupService{backend: b})
 	reprisev1.RegisterResumeServiceServer(services, &resumeService{backend: b})
@@ -203,7 +204,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, context.Cancel
 }
 
 // waits are the methods that can take long. They end when the server stops.
-var waits = map[string]bool{
+var waits = withOperations(func(op *api.Operation) bool { return op.Waits }, map[string]bool{
 	reflectionMethod:      true,
 	alphaReflectionMethod: true,
 
@@ -221,7 +222,7 @@ var waits = map[string]bool{
 	reprisev1.EntityService_CallEntity_FullMethodName:                          true,
 	reprisev1.OrchestrationService_WatchInstance_FullMethodName:                true,
 	reprisev1.StreamService_ReadStream_FullMethodName:                          true,
-}
+})
 
 func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
@@ -230,6 +231,9 @@ func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 		stop()
 		if trailer != nil {
 			_ = grpc.SetTrailer(ctx, trailer) // fails only if the call has ended
+		}
+		if a, ok := answer.(operationAnswer); ok {
+			answer = a.BytesValue
 		}
 		return answer, err
 	}
@@ -299,8 +303,10 @@ func (s *Server) do(ctx context.Context, log *slog.Logger, call access.Call, req
 		err = askToWaitAgain(ctx, call.Method, err)
 		s.metrics.refuse(trailer)
 	}
-	if admission != nil {
+	if admission.Recorded() {
 		admission.End(resultOf(trailer, err), subjectOf(req, answer))
+	} else {
+		admission.End("", api.Subject{})
 	}
 	return answer, trailer, err
 }

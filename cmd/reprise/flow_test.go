@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // has checks that a text has all parts. Any run of spaces counts as one.
@@ -122,24 +122,22 @@ type oneProvider struct {
 	changes chan history.LimiterChange
 }
 
-func (oneProvider) Limiter(context.Context, history.TaskHub, history.LimiterQuery) (history.LimiterDetail, error) {
+func (b oneProvider) Operations() api.Handlers {
 	rates := history.Rates{Calls: history.Quota{Amount: 20, Window: time.Second}}
 	hold := &history.Hold{Until: time.Date(2026, 12, 24, 14, 32, 10, 0, time.UTC), Instance: "run-9", Reason: "429 <blink>\x1b"}
-	return history.LimiterDetail{
-		LimiterState: history.LimiterState{Name: "provider", Declared: rates, Rates: rates, Waiting: 4},
-		KeyStates:    []history.LimiterKeyState{{Key: "eu", Rates: rates, Hold: hold, Calls: 12, Waiting: 4}},
-	}, nil
-}
-
-func (b oneProvider) Limiters(ctx context.Context, hub history.TaskHub) ([]history.LimiterState, error) {
-	d, err := b.Limiter(ctx, hub, history.LimiterQuery{})
-	return []history.LimiterState{d.LimiterState}, err
-}
-
-func (b oneProvider) ChangeLimiter(ctx context.Context, hub history.TaskHub, c history.LimiterChange, _ leader.RequestIdentity) (history.LimiterState, error) {
-	b.changes <- c
-	d, err := b.Limiter(ctx, hub, history.LimiterQuery{})
-	return d.LimiterState, err
+	limiter := history.LimiterState{Name: "provider", Declared: rates, Rates: rates, Waiting: 4}
+	h := api.Handlers{}
+	api.Bind(h, api.GetLimiter, func(context.Context, api.Call, history.LimiterQuery) (history.LimiterDetail, error) {
+		return history.LimiterDetail{LimiterState: limiter, KeyStates: []history.LimiterKeyState{{Key: "eu", Rates: rates, Hold: hold, Calls: 12, Waiting: 4}}}, nil
+	})
+	api.Bind(h, api.ListLimiters, func(context.Context, api.Call, api.None) (api.LimiterList, error) {
+		return api.LimiterList{Limiters: []history.LimiterState{limiter}}, nil
+	})
+	api.Bind(h, api.ChangeLimiter, func(_ context.Context, _ api.Call, c history.LimiterChange) (history.LimiterState, error) {
+		b.changes <- c
+		return limiter, nil
+	})
+	return h
 }
 
 func serveProvider(t *testing.T) (*client.Client, chan history.LimiterChange) {

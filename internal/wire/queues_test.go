@@ -65,11 +65,6 @@ func TestQueuesAndLimiters(t *testing.T) {
 	survives(t, FromQueueQuery, QueueQuery, history.QueueQuery{}, history.QueueQuery{Key: new("")})
 	survives(t, FromQueueChange, QueueChange, history.QueueChange{}, history.QueueChange{Key: new(""), PerKey: new(0), Paused: new(false)})
 	survives(t, fromQueuePosition, queuePosition)
-
-	survives(t, FromLimiterDetail, LimiterDetail)
-	survives(t, FromLimiter, Limiter, history.LimiterState{}, history.LimiterState{Hold: &history.Hold{}})
-	survives(t, FromLimiterQuery, LimiterQuery, history.LimiterQuery{}, history.LimiterQuery{Key: new("")})
-	survives(t, FromLimiterChange, LimiterChange, history.LimiterChange{}, history.LimiterChange{Set: history.RateSettings{Calls: &history.Quota{}, Burst: new(int64(0))}})
 	survives(t, fromLimiterWait, limiterWait)
 }
 

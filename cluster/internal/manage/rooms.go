@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/archive"
@@ -71,6 +72,9 @@ type Rooms struct {
 	Hubs      *Hubs
 	Diagnosis *Diagnosis
 	Hosts     *dispatch.Hosts
+
+	// Operations call the rooms.
+	Operations api.Handlers
 }
 
 // New makes the rooms of a node.
@@ -110,6 +114,7 @@ func New(c Config) *Rooms {
 		clock: c.Clock, memory: c.Memory, members: c.Members, layouts: c.Layouts, router: c.Router, hosts: c.Hosts,
 		code: c.Code, explainer: explainer, pool: c.Hosts.Pool, directory: c.Hosts.Directory, trees: trees,
 	}
+	m.Operations = m.bindOperations()
 	return m
 }
 

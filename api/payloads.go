@@ -1,0 +1,126 @@
+package api
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Conversion changes the payloads and the failures in a request or an answer, wherever they are.
+type Conversion struct {
+	// Payload gets each [Value] and [history.Payload] that is not absent.
+	Payload func(history.Payload) history.Payload
+	// Failure gets each outermost failure, and must not change it in place. Nil: Payload gets the data of failures.
+	Failure func(*history.Failure) *history.Failure
+}
+
+// Apply returns a copy of a message with the changes.
+func (c Conversion) Apply(message any) any { return c.apply(reflect.ValueOf(message)).Interface() }
+
+// WithoutPayloads returns a copy of a message in which all payloads are absent. Failures keep their texts.
+func WithoutPayloads(message any) any {
+	return Conversion{Payload: func(history.Payload) history.Payload { return nil }}.Apply(message)
+}
+
+// Readable returns a copy of a message in which each payload that is JSON stands as such, because it has lost its spaces.
+func Readable(message any) any {
+	return Conversion{Payload: func(p history.Payload) history.Payload {
+		if compact, ok := Value(p).compact(); ok {
+			return history.Payload(compact)
+		}
+		return p
+	}}.Apply(message)
+}
+
+// HasPlain reports whether a message has a payload or a failure that is not encrypted.
+func HasPlain(message any) (found bool) {
+	Conversion{
+		Payload: func(p history.Payload) history.Payload {
+			found = found || p.IsPlain()
+			return p
+		},
+		Failure: func(f *history.Failure) *history.Failure {
+			found = found || !f.Data.Encrypted() // the texts are in there
+			return f
+		},
+	}.Apply(message)
+	return found
+}
+
+var (
+	payloadTypes = []reflect.Type{reflect.TypeFor[Value](), reflect.TypeFor[history.Payload]()}
+	failureType  = reflect.TypeFor[*history.Failure]()
+)
+
+// apply copies only what leads to a payload.
+func (c Conversion) apply(v reflect.Value) reflect.Value {
+	t := v.Type()
+	switch {
+	case !hasPayloads(t) || v.IsZero():
+		return v
+	case slices.Contains(payloadTypes, t):
+		return reflect.ValueOf(c.Payload(v.Bytes())).Convert(t)
+	case t == failureType && c.Failure != nil:
+		return reflect.ValueOf(c.Failure(v.Interface().(*history.Failure)))
+	}
+	out := reflect.New(t).Elem()
+	switch t.Kind() {
+	case reflect.Pointer:
+		out.Set(reflect.New(t.Elem()))
+		out.Elem().Set(c.apply(v.Elem()))
+	case reflect.Slice:
+		out.Set(reflect.MakeSlice(t, v.Len(), v.Len()))
+		for i := range v.Len() {
+			out.Index(i).Set(c.apply(v.Index(i)))
+		}
+	case reflect.Map:
+		out.Set(reflect.MakeMap(t))
+		for key, value := range v.Seq2() {
+			out.SetMapIndex(key, c.apply(value))
+		}
+	case reflect.Struct:
+		out.Set(v)
+		for f, value := range out.Fields() {
+			if f.IsExported() {
+				value.Set(c.apply(value))
+			}
+		}
+	}
+	return out
+}
+
+// typesWithPayloads remembers the results of [hasPayloads].
+var typesWithPayloads sync.Map
+
+// hasPayloads reports whether a value of a type can hold a payload.
+func hasPayloads(t reflect.Type) bool {
+	has, known := typesWithPayloads.Load(t)
+	if !known {
+		has = leadsToPayload(t, map[reflect.Type]bool{})
+		typesWithPayloads.Store(t, has)
+	}
+	return has.(bool)
+}
+
+func leadsToPayload(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if slices.Contains(payloadTypes, t) {
+		return true
+	}
+	if seen[t] {
+		return false
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		return leadsToPayload(t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.IsExported() && leadsToPayload(f.Type, seen) {
+				return true
+			}
+		}
+	}
+	return false
+}

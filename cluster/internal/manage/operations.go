@@ -1,0 +1,41 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+)
+
+// bindOperations returns a handler for each operation of package api.
+func (m *Rooms) bindOperations() api.Handlers {
+	h := api.Handlers{}
+	m.bindLimiters(h)
+	return h
+}
+
+func (m *Rooms) bindLimiters(h api.Handlers) {
+	api.Bind(h, api.ListLimiters, func(ctx context.Context, c api.Call, _ api.None) (api.LimiterList, error) {
+		all, err := m.Flow.Limiters(ctx, c.Hub)
+		return api.LimiterList{Limiters: all}, err
+	})
+	api.Bind(h, api.GetLimiter, func(ctx context.Context, c api.Call, q history.LimiterQuery) (_ history.LimiterDetail, err error) {
+		if q.Max, err = keysPerPage(q.Max); err != nil {
+			return history.LimiterDetail{}, err
+		}
+		return m.Flow.Limiter(ctx, c.Hub, q)
+	})
+	api.Bind(h, api.ChangeLimiter, func(ctx context.Context, c api.Call, change history.LimiterChange) (history.LimiterState, error) {
+		return m.Flow.ChangeLimiter(ctx, c.Hub, change, c.Identity)
+	})
+}
+
+// keysPerPage returns the size of the page that a request for the keys of a queue or a limiter gets.
+func keysPerPage(asked int) (int, error) {
+	const most = 1000
+	if asked < 0 {
+		return 0, fmt.Errorf("%w: a page of %d keys", api.ErrInvalid, asked)
+	}
+	return min(asked, most), nil
+}
