@@ -14,6 +14,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+const markUTF8 = "\uFEFF"
+
 func TestDecodeBody(t *testing.T) {
 	for _, c := range []struct {
 		body, charset string
@@ -31,12 +33,15 @@ func TestDecodeBody(t *testing.T) {
 		{body: "", charset: "utf-16", want: ""},
 		{body: "\x00N", charset: "utf-16", want: "一"},
 		{body: "\xff\xfea\x00", charset: "windows-1252", want: "a"},
-		{body: "Z\xfcrich", fault: "line 1, column 2: not UTF-8 (byte 0xFC)"},
+		{body: "Z\xfcrich", fault: "line 1, column 2: not UTF-8"},
 		{body: "Z\xfcrich", charset: "utf-8", fault: "line 1, column 2"},
-		{body: "a\x81", charset: "windows-1252", fault: "byte 2 of the body is 0x81"},
-		{body: "\x82\xa0", charset: "Shift_JIS", fault: `charset "Shift_JIS" cannot be read`},
+		{body: "a\x81", charset: "windows-1252", fault: "line 1, column 2: bytes that are no character"},
+		{body: "\x82\xa0", charset: "Shift_JIS", want: "あ"},
+		{body: "\x82", charset: "Shift_JIS", fault: "bytes that are no character"},
+		{body: "\x82\xa0", charset: "unheard-of", fault: `charset "unheard-of" cannot be read`},
+		{body: "`O", charset: "UTF16", want: "你"},
 		{body: "\xff\xfe\x00\x001\x00\x00\x00", isJSON: true, fault: "UTF-32"},
-		{body: "1\x002", isJSON: true, fault: "half of a character"},
+		{body: "1\x002", isJSON: true, fault: "bytes that are no character"},
 	} {
 		got, err := decodeBody([]byte(c.body), c.charset, c.isJSON)
 		if string(got) != c.want || (err == nil) != (c.fault == "") || err != nil && !strings.Contains(err.Error(), c.fault) {

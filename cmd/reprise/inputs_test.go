@@ -59,7 +59,7 @@ func TestInputAsPeopleSaveIt(t *testing.T) {
 	for _, c := range []struct{ text, refusal string }{
 		{text: "\ufeff[\"Zürich\"]\r\n"},
 		{text: asPowerShell("[\"Zürich\"]\n")},
-		{"[\"Z\xfcrich\"]", "line 1, column 4: not UTF-8 (byte 0xFC)"},
+		{"[\"Z\xfcrich\"]", "line 1, column 4: not UTF-8"},
 		{"[\n  \"Zürich\",\n]", "is not JSON: line 3, column 1: invalid character ']'"},
 		{"\ufeff\r\n", "it is empty"},
 	} {

@@ -1,169 +1,125 @@
 package userfile
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf16"
 	"unicode/utf8"
-)
 
-// mark is the byte order mark.
-const mark = '\uFEFF'
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
 
 // EncodingError says where a file stops being text that can be read.
 type EncodingError struct {
 	Line, Column int // from 1; a column is a character
-	problem      string
+	problem      error
 }
+
+// The problems.
+var (
+	errNotUTF8 = errors.New("not UTF-8")
+	errZero    = errors.New("a zero byte, so this is no text, or it is in UTF-32, or it mixes UTF-8 and UTF-16")
+	errBroken  = errors.New("bytes that are no character in the text's encoding")
+)
 
 func (e *EncodingError) Error() string {
-	return fmt.Sprintf("line %d, column %d: %s; save the text as UTF-8", e.Line, e.Column, e.problem)
+	return fmt.Sprintf("line %d, column %d: %v; save the text as UTF-8", e.Line, e.Column, e.problem)
 }
 
-// NewReader returns the text of r as UTF-8. It delivers the text up to the first fault, and then fails with an
-// [EncodingError].
-//
-// It drops byte order marks at the beginning of every line, because files that were joined have them there.
-func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReader(r)} }
+// NewReader returns the text of r, which is UTF-8 or UTF-16, as UTF-8. It delivers the text up to the first fault, and
+// then fails with an [EncodingError].
+func NewReader(r io.Reader) io.Reader { return newReader(r, nil) }
+
+func newReader(r io.Reader, declared encoding.Encoding) io.Reader {
+	var decoder transform.Transformer = &undeclared{}
+	if declared != nil && declared != unicode.UTF8 {
+		decoder = declared.NewDecoder()
+	}
+	at := &cursor{}
+	return reader{transform.NewReader(r, transform.Chain(lossless{unicode.BOMOverride(decoder)}, encoding.UTF8Validator, at)), at}
+}
 
 // NewLenientReader is like [NewReader], but it replaces what it cannot decode with U+FFFD. It is for files in which
 // such text has no meaning, such as the remarks around a certificate.
-func NewLenientReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReader(r), lenient: true} }
+func NewLenientReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(&undeclared{}), unicode.UTF8.NewDecoder(), &cursor{lenient: true}))
+}
 
+// reader adds the place to the errors of decoding.
 type reader struct {
-	in      *bufio.Reader
-	lenient bool
-
-	begun        bool
-	order        binary.ByteOrder // of UTF-16; nil: UTF-8
-	line, column int              // how many are behind the reader
-	out          bytes.Buffer     // decoded, and not yet delivered
-	err          error            // follows out
+	text io.Reader
+	at   *cursor
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if !r.begun {
-		r.begun, r.err = true, r.detect()
+func (r reader) Read(p []byte) (int, error) {
+	n, err := r.text.Read(p)
+	switch err {
+	case encoding.ErrInvalidUTF8:
+		err = errNotUTF8
+		fallthrough
+	case errZero, errBroken:
+		err = &EncodingError{Line: r.at.line + 1, Column: r.at.column + 1, problem: err}
 	}
-	// Once there is something to deliver, do not wait for the writer of a pipe.
-	for r.err == nil && r.out.Len() < len(p) && (r.out.Len() == 0 || r.in.Buffered() > 0) {
-		if r.order != nil || !r.copyASCII() {
-			r.err = r.copyCharacter()
-		}
-	}
-	if r.out.Len() == 0 {
-		return 0, r.err
-	}
-	return r.out.Read(p)
+	return n, err
 }
 
-// detect finds the encoding. Without a mark, UTF-16 shows in its first character: all our formats begin with
-// ASCII, and no text in UTF-8 has a zero byte.
-func (r *reader) detect() error {
-	head, err := r.in.Peek(4)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	ascii := func(b byte) bool { return b >= ' ' && b <= '~' || b == '\t' || b == '\r' || b == '\n' }
-	switch {
-	case len(head) < 2:
-	case string(head) == "\xff\xfe\x00\x00", string(head) == "\x00\x00\xfe\xff":
-		if !r.lenient {
-			return r.fault("not UTF-8, but UTF-32")
-		}
-	case head[0] == 0x1f && head[1] == 0x8b && !r.lenient:
-		return r.fault("no text, but compressed with gzip")
-	case head[0] == 0xff && head[1] == 0xfe, ascii(head[0]) && head[1] == 0:
-		r.order = binary.LittleEndian
-	case head[0] == 0xfe && head[1] == 0xff, head[0] == 0 && ascii(head[1]):
-		r.order = binary.BigEndian
-	}
-	return nil
-}
+// undeclared decodes a text without a byte order mark. It is UTF-8, unless it begins with an ASCII character in UTF-16.
+type undeclared struct{ transform.Transformer }
 
-// copyASCII takes the ASCII characters that have arrived, and reports whether there were any.
-func (r *reader) copyASCII() bool {
-	arrived, _ := r.in.Peek(r.in.Buffered()) // cannot fail
-	n := 0
-	for ; n < len(arrived) && arrived[n] != 0 && arrived[n] < utf8.RuneSelf; n++ {
-		r.pass(rune(arrived[n]))
-	}
-	r.out.Write(arrived[:n])
-	_, _ = r.in.Discard(n) // cannot fail
-	return n > 0
-}
+func (u *undeclared) Reset() { u.Transformer = nil }
 
-func (r *reader) copyCharacter() error {
-	next := r.nextUTF8
-	if r.order != nil {
-		next = r.nextUTF16
-	}
-	c, problem, err := next()
-	if err != nil {
-		return err
-	}
-	if c == 0 {
-		problem = "a zero byte, so this is no text, or it mixes UTF-8 and UTF-16"
-	}
-	if problem != "" && !r.lenient {
-		return r.fault(problem)
-	}
-	if c != mark || r.column > 0 {
-		r.pass(c)
-		r.out.WriteRune(c)
-	}
-	return nil
-}
-
-// nextUTF8 returns the next character, or U+FFFD and what is wrong.
-func (r *reader) nextUTF8() (c rune, problem string, err error) {
-	c, size, err := r.in.ReadRune()
-	if err != nil || c != utf8.RuneError || size > 1 {
-		return c, "", err
-	}
-	_ = r.in.UnreadRune()   // cannot fail after ReadRune
-	b, _ := r.in.ReadByte() // has just been read
-	return c, notUTF8(b), nil
-}
-
-func notUTF8(b byte) string { return fmt.Sprintf("not UTF-8 (byte 0x%02X)", b) }
-
-// nextUTF16 is like nextUTF8.
-func (r *reader) nextUTF16() (c rune, problem string, err error) {
-	b, err := r.in.Peek(2)
-	if len(b) == 2 && utf16.IsSurrogate(rune(r.order.Uint16(b))) {
-		b, err = r.in.Peek(4)
-	}
-	if len(b) == 0 || err != nil && !errors.Is(err, io.EOF) {
-		return 0, "", err
-	}
-	c, size := utf8.RuneError, min(len(b), 2)
-	if len(b) == 4 {
-		c = utf16.DecodeRune(rune(r.order.Uint16(b)), rune(r.order.Uint16(b[2:])))
-	}
-	switch {
-	case c != utf8.RuneError:
-		size = 4
-	case size == 2 && !utf16.IsSurrogate(rune(r.order.Uint16(b))):
-		c = rune(r.order.Uint16(b))
+func (u *undeclared) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	switch { // BOMOverride has waited for the first bytes
+	case u.Transformer != nil:
+	case len(src) > 1 && src[0] < utf8.RuneSelf && src[1] == 0:
+		u.Transformer = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
+	case len(src) > 1 && src[0] == 0 && src[1] < utf8.RuneSelf:
+		u.Transformer = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
 	default:
-		problem = "half of a character of UTF-16"
+		u.Transformer = transform.Nop
 	}
-	_, err = r.in.Discard(size)
-	return c, problem, err
+	return u.Transformer.Transform(dst, src, atEOF)
 }
 
-// pass moves the position behind a character.
-func (r *reader) pass(c rune) {
-	if r.column++; c == '\n' {
-		r.line, r.column = r.line+1, 0
+// lossless fails where a decoder has put U+FFFD for bytes that it cannot read. The decoders of x/text have no strict
+// mode. If the source has that character itself, in UTF-8 or UTF-16, it passes.
+type lossless struct{ transform.Transformer }
+
+func (d lossless) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	nDst, nSrc, err = d.Transformer.Transform(dst, src, atEOF)
+	has := func(spelling string) bool { return bytes.Contains(src[:nSrc], []byte(spelling)) }
+	if at := bytes.Index(dst[:nDst], []byte("\uFFFD")); at >= 0 && !has("\uFFFD") && !has("\xfd\xff") && !has("\xff\xfd") {
+		return at, nSrc, errBroken
 	}
+	return nDst, nSrc, err
 }
 
-func (r *reader) fault(problem string) error {
-	return &EncodingError{Line: r.line + 1, Column: r.column + 1, problem: problem}
+// cursor counts the lines and columns of valid UTF-8, and fails at a zero byte. It drops byte order marks at the
+// beginning of every line, because files that were joined have them there.
+type cursor struct {
+	transform.NopResetter
+	lenient      bool // zero bytes pass
+	line, column int  // how many are behind it
+}
+
+func (c *cursor) Transform(dst, src []byte, _ bool) (nDst, nSrc int, err error) {
+	for nSrc < len(src) {
+		r, size := utf8.DecodeRune(src[nSrc:])
+		switch {
+		case r == 0 && !c.lenient:
+			return nDst, nSrc, errZero
+		case nDst+size > len(dst):
+			return nDst, nSrc, transform.ErrShortDst
+		case r != '\uFEFF' || c.column > 0:
+			nDst += utf8.EncodeRune(dst[nDst:], r)
+			if c.column++; r == '\n' {
+				c.line, c.column = c.line+1, 0
+			}
+		}
+		nSrc += size
+	}
+	return nDst, nSrc, nil
 }

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
 )
 
 // MaxSettingsBytes is the limit for files with settings, rules, keys or certificates.
@@ -18,6 +20,11 @@ var ErrTooLarge = errors.New("too large")
 
 // Read returns all text of r; see [NewReader]. The limit counts the bytes of the result.
 func Read(r io.Reader, limitBytes int) ([]byte, error) { return readAll(NewReader(r), limitBytes) }
+
+// ReadIn is [Read] for a text whose encoding is declared, or nil. A byte order mark overrides it.
+func ReadIn(r io.Reader, declared encoding.Encoding, limitBytes int) ([]byte, error) {
+	return readAll(newReader(r, declared), limitBytes)
+}
 
 // ReadFile returns all text of a file; see [Read]. Its errors name the file.
 func ReadFile(name string, limitBytes int) ([]byte, error) {
@@ -59,7 +66,7 @@ func Check(text string) error {
 		c, size := utf8.DecodeRuneInString(text[i:])
 		if c == utf8.RuneError && size == 1 {
 			line, column := Position([]byte(text), i)
-			return &EncodingError{Line: line, Column: column, problem: notUTF8(text[i])}
+			return &EncodingError{Line: line, Column: column, problem: errNotUTF8}
 		}
 		i += size
 	}

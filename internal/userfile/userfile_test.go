@@ -38,17 +38,32 @@ func TestRead(t *testing.T) {
 		{name: "UTF-16 BE", file: inUTF16(be, "\uFEFF"+text), want: text},
 		{name: "UTF-16 LE without a mark", file: inUTF16(le, text), want: text},
 		{name: "UTF-16 BE without a mark", file: inUTF16(be, text), want: text},
-		{name: "Windows-1252", file: "1\n\"é Z\xfcrich\"", fault: "line 2, column 5: not UTF-8 (byte 0xFC); save the text as UTF-8"},
-		{name: "cut UTF-8", file: "ab\xc3", fault: "line 1, column 3: not UTF-8 (byte 0xC3)"},
-		{name: "cut UTF-16", file: inUTF16(le, "ab")[:3], fault: "line 1, column 2: half of a character"},
-		{name: "half a pair", file: inUTF16(le, "a😀")[:4] + "b\x00", fault: "line 1, column 2: half of a character"},
-		{name: "gzip", file: "\x1f\x8b\x08\x00", fault: "compressed with gzip"},
+		{name: "Windows-1252", file: "1\n\"é Z\xfcrich\"", fault: "line 2, column 5: not UTF-8; save the text as UTF-8"},
+		{name: "cut UTF-8", file: "ab\xc3", fault: "line 1, column 3: not UTF-8"},
+		{name: "cut UTF-16", file: inUTF16(le, "ab")[:3], fault: "line 1, column 2: bytes that are no character"},
+		{name: "half a pair", file: inUTF16(le, "a😀")[:4] + "b\x00", fault: "line 1, column 2: bytes that are no character"},
+		{name: "UTF-8 cut behind a mark", file: "\uFEFFa\xc3", fault: "line 1, column 2: not UTF-8"},
+		{name: "gzip", file: "\x1f\x8b\x08\x00", fault: "line 1, column 2: not UTF-8"},
 		{name: "UTF-32", file: "\xff\xfe\x00\x001\x00\x00\x00", fault: "UTF-32"},
 		{name: "UTF-16 behind UTF-8", file: "1\n" + inUTF16(le, "2\n"), fault: "line 2, column 2: a zero byte"},
 	} {
 		got, err := Read(iotest.OneByteReader(strings.NewReader(c.file)), 100)
 		if string(got) != c.want || (err == nil) != (c.fault == "") || err != nil && !strings.Contains(err.Error(), c.fault) {
 			t.Errorf("%s: got %q, %v; want %q, %q", c.name, got, err, c.want, c.fault)
+		}
+	}
+}
+
+// The decoders work in blocks, which must not cut a character or lose the place.
+func TestReadLongText(t *testing.T) {
+	text := strings.Repeat("aü😀", 5000) + "\n" + strings.Repeat("€", 7000)
+	for _, file := range []string{text, "\uFEFF" + text, inUTF16(binary.LittleEndian, "\uFEFF"+text), inUTF16(binary.BigEndian, text)} {
+		if got, err := Read(strings.NewReader(file), len(text)); string(got) != text || err != nil {
+			t.Errorf("%.8q: got %d bytes, %v", file, len(got), err)
+		}
+		got, err := io.ReadAll(NewReader(strings.NewReader(file + "\xdc")))
+		if string(got) != text || err == nil || !strings.HasPrefix(err.Error(), "line 2, column 7001: ") {
+			t.Errorf("%.8q with a fault at its end: got %d bytes, %v", file, len(got), err)
 		}
 	}
 }
