@@ -6,6 +6,8 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // Source says where a budget comes from.
@@ -71,12 +73,19 @@ func look() surroundings {
 
 // system returns the limits of the operating system.
 var system = sync.OnceValue(func() surroundings {
-	s := surroundings{cgroup: cgroupLimit(os.DirFS("/")), machine: machineMemory()}
-	if s.machine <= 0 {
-		s.machine = assumedMachine
+	return surroundings{
+		cgroup:  min(bytesOf(memlimit.FromCgroup, math.MaxInt64), throttleLimit(os.DirFS("/"))),
+		machine: bytesOf(memlimit.FromSystem, assumedMachine),
 	}
-	return s
 })
+
+// bytesOf returns the limit that a provider knows. An error says that there is none, or that the system does not tell.
+func bytesOf(provider memlimit.Provider, otherwise int64) int64 {
+	if n, err := provider(); err == nil && n > 0 {
+		return int64(min(n, math.MaxInt64))
+	}
+	return otherwise
+}
 
 func (s surroundings) limit(setting int64, wholeProcess bool) Limit {
 	l := Limit{WholeProcess: wholeProcess}

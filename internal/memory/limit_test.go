@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"testing/fstest"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 const (
@@ -47,56 +49,42 @@ func TestSharesLeaveRoom(t *testing.T) {
 	}
 }
 
-func TestCgroupLimit(t *testing.T) {
-	const (
-		cgroup = "proc/self/cgroup"
-		mounts = "proc/self/mountinfo"
-		disk   = "22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw\n"
-		v2     = disk + "30 22 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
-		v1     = disk + "37 36 0:33 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n40 36 0:36 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n"
-		v1None = "9223372036854771712\n"
-	)
+func TestLimitsOfTheSystem(t *testing.T) {
+	if s := system(); s.machine < 64*mib || s.cgroup < mib {
+		t.Errorf("this system has %+v", s)
+	}
+	for _, c := range []struct {
+		bytes uint64
+		err   error
+		want  int64
+	}{{256 * mib, nil, 256 * mib}, {math.MaxUint64, nil, none}, {0, nil, 7}, {0, memlimit.ErrNoLimit, 7}} {
+		if got := bytesOf(func() (uint64, error) { return c.bytes, c.err }, 7); got != c.want {
+			t.Errorf("%d, %v: got %d, want %d", c.bytes, c.err, got, c.want)
+		}
+	}
+}
+
+func TestThrottleLimit(t *testing.T) {
+	const cgroup = "proc/self/cgroup"
 	for name, c := range map[string]struct {
 		files map[string]string
 		want  int64
 	}{
-		"no cgroups": {nil, none},
-		"v2 in a namespace": {map[string]string{
-			cgroup: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "268435456\n", "sys/fs/cgroup/memory.high": "max\n",
-		}, 256 * mib},
-		"v2 without a limit": {map[string]string{cgroup: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "max\n"}, none},
-		"v2, the parent has the limit": {map[string]string{
-			cgroup: "0::/shop.slice/orders.service\n", mounts: v2,
-			"sys/fs/cgroup/shop.slice/orders.service/memory.max": "max\n", "sys/fs/cgroup/shop.slice/memory.max": "536870912\n",
-			"sys/fs/cgroup/other.slice/memory.max": "1048576\n",
+		"no cgroups":      {nil, none},
+		"in a namespace":  {map[string]string{cgroup: "0::/\n", "sys/fs/cgroup/memory.high": "268435456\n"}, 256 * mib},
+		"without a limit": {map[string]string{cgroup: "0::/\n", "sys/fs/cgroup/memory.high": "max\n"}, none},
+		"the parent has the limit": {map[string]string{
+			cgroup: "1:cpu:/\n0::/shop.slice/a:b\n", "sys/fs/cgroup/shop.slice/a:b/memory.high": "max\n",
+			"sys/fs/cgroup/shop.slice/memory.high": "536870912\n", "sys/fs/cgroup/other.slice/memory.high": "1048576\n",
 		}, 512 * mib},
-		"v2, memory.high is lower": {map[string]string{
-			cgroup: "0::/a:b\n", mounts: v2, "sys/fs/cgroup/a:b/memory.max": "536870912\n", "sys/fs/cgroup/a:b/memory.high": "268435456\n",
-		}, 256 * mib},
-		"v2, the process has left its namespace": {map[string]string{cgroup: "0::/../other\n", mounts: v2, "sys/fs/cgroup/memory.max": "268435456\n"}, none},
-		"v2 at a path with a space": {map[string]string{
-			cgroup: "0::/\n", mounts: `30 22 0:26 / /my\040groups rw - cgroup2 none rw`, "my groups/memory.max": "268435456\n",
-		}, 256 * mib},
-		"v1 without a limit": {map[string]string{cgroup: "4:memory:/\n", mounts: v1, "sys/fs/cgroup/memory/memory.limit_in_bytes": v1None}, 9223372036854771712},
-		"v1 beside an empty v2": {map[string]string{
-			cgroup: "4:memory:/jobs/7\n1:cpu:/\n0::/\n", mounts: v1 + "46 36 0:42 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n",
-			"sys/fs/cgroup/memory/jobs/7/memory.limit_in_bytes": v1None, "sys/fs/cgroup/memory/jobs/memory.limit_in_bytes": "536870912\n",
-		}, 512 * mib},
-		"v1, only the container's group is mounted": {map[string]string{
-			cgroup: "4:blkio,memory:/docker/ab\n", mounts: "40 36 0:36 /docker/ab /sys/fs/cgroup/memory ro master:9 - cgroup cgroup rw,blkio,memory\n",
-			"sys/fs/cgroup/memory/memory.limit_in_bytes": v1None, "sys/fs/cgroup/memory/memory.stat": "cache 4096\nhierarchical_memory_limit 268435456\n",
-		}, 256 * mib},
-		"v1, another group is mounted": {map[string]string{
-			cgroup: "4:memory:/docker/abc\n", mounts: "40 36 0:36 /docker/ab /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
-			"sys/fs/cgroup/memory/memory.limit_in_bytes": "268435456\n",
-		}, none},
-		"nonsense": {map[string]string{cgroup: "?\n0::/\n", mounts: "a - b\n" + v2, "sys/fs/cgroup/memory.max": "-1\n"}, none},
+		"the process has left its namespace": {map[string]string{cgroup: "0::/../other\n", "sys/fs/cgroup/memory.high": "268435456\n"}, none},
+		"nonsense":                           {map[string]string{cgroup: "?\n0::/\n", "sys/fs/cgroup/memory.high": "-1\n"}, none},
 	} {
 		root := fstest.MapFS{}
 		for file, text := range c.files {
 			root[file] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := cgroupLimit(root); got != c.want {
+		if got := throttleLimit(root); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
