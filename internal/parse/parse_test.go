@@ -61,11 +61,11 @@ func FuzzDuration(f *testing.F) {
 func TestSize(t *testing.T) {
 	const no = "is not a size"
 	check(t, Size, map[string]int64{
-		"0": 0, "0100": 100, "512B": 512, "1e9": 1e9, "10Gi": 10 << 30, "10GiB": 10 << 30, "10gib": 10 << 30, "10G": 10e9, "10g": 10e9,
+		"0": 0, "0100": 100, "512B": 512, "1.0": 1, "10Gi": 10 << 30, "10GiB": 10 << 30, "10gib": 10 << 30, "10G": 10e9, "10g": 10e9,
 		"1.5 GB": 1.5e9, "4.35GB": 4.35e9, "500M": 500e6, "500mb": 500e6, "512mi": 512 << 20, "64k": 64e3, "1.1KiB": 1126, "2Ti\n": 2 << 40,
 	}, map[string]string{
-		"": no, "B": no, "-1GB": no, "NaN": no, "Inf": no, "50%": no, "10 Gbit": no, "10iB": no, "1 000": no,
-		"500m": "write 500MB or 500MiB", "1,5 GB": "comma", "1,500MB": "comma", "0.5": "whole number", "0.0001KB": "whole number", "8192PiB": "too large",
+		"": no, "B": no, "-1GB": no, "NaN": no, "Inf": no, "50%": no, "10 Gbit": no, "10iB": no, "1 000": no, "1e9": no, "1.2.3GB": no,
+		"500m": "write 500MB or 500MiB", "1,5 GB": "comma", "1,500MB": "comma", "0.5": "whole number", "1.5 B": "whole number", "0.0001KB": "whole number", "8192PiB": "too large",
 	})
 }
 
