@@ -13,8 +13,8 @@ import (
 // StartOnce sets the instance ID, and makes the start safe to repeat. If a live or ended run of the same orchestrator has
 // the ID, in any version, the start uses that run, and ignores its own options. These are errors, and start nothing:
 //
-//   - [ErrOtherInput]: that run has got another input. Times in the input do not count, nor does encryption. A start with
-//     a message is not compared.
+//   - [ErrOtherInput]: that run has got another input. Times in the input do not count, nor do encryption and new fields with
+//     a zero value. A start with a message is not compared.
 //   - [ErrOtherOrchestrator]: a run of another orchestrator has the ID. It gets no message, and is not replaced.
 //   - [ErrAlreadyRan]: retention has deleted the run, so there is no result.
 //

@@ -38,7 +38,7 @@ func (c *Client) start(ctx context.Context, name string, input history.Payload, 
 	}
 	s.identify(ctx)
 	var m *durabletask.CreateInstanceResponse
-	err = s.client.do(ctx, s.call("start"), func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+	err = s.do(ctx, s.call("start"), func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		m, err = durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 		return err
 	})
@@ -66,7 +66,7 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 	what.long = true
 	var m *reprisev1.ExecuteInstanceResponse
 	began := time.Now()
-	err = s.client.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+	err = s.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
 		if time.Since(began) > executeRepeats {
 			started, err := durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
 			m = &reprisev1.ExecuteInstanceResponse{ExecutionId: started.GetExecutionId()}

@@ -26,9 +26,17 @@ func DigestInput(method, form []byte) InputDigest {
 // Known reports whether the digest can be compared.
 func (d InputDigest) Known() bool { return len(d) == inputDigestBytes }
 
+// IsPlain reports whether the digest was made without a method, as the leader does for plain JSON.
+func (d InputDigest) IsPlain() bool { return d.Comparable(DigestInput(nil, nil)) }
+
+// Comparable reports whether two digests were made in the same way.
+func (d InputDigest) Comparable(other InputDigest) bool {
+	return d.Known() && other.Known() && bytes.Equal(d[:methodBytes], other[:methodBytes])
+}
+
 // Differs reports whether two inputs are known to differ.
 func (d InputDigest) Differs(other InputDigest) bool {
-	return d.Known() && other.Known() && bytes.Equal(d[:methodBytes], other[:methodBytes]) && !bytes.Equal(d, other)
+	return d.Comparable(other) && !bytes.Equal(d, other)
 }
 
 // Short returns a number that stands for the execution ID. It is not 0.

@@ -28,6 +28,9 @@ const (
 func Next(text []byte, start int) Value {
 	const id, firstDash = "????????-????-8???-????-????????????", 8
 	for at := start; at < len(text); at++ {
+		if text[at]-'0' > 9 && text[at] != '-' {
+			continue
+		}
 		if from := at - firstDash; text[at] == '-' && from >= start && hasForm(text[from:], id) {
 			return Value{From: from, To: from + len(id), Form: ID}
 		}

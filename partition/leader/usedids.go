@@ -67,11 +67,11 @@ func (r *startCommand) refusal(l *loop, q *request, in *loadedInstance, old *par
 		return fmt.Errorf("%w: %q, not %q; choose another ID", ErrOtherOrchestrator, old.Name, r.Name), nil
 	}
 	if r.SameOrchestrator && action == KeepExisting && q.orStart == nil && r.InputDigest.Known() {
-		first, err := l.instances.firstInput(in, old)
+		differs, err := r.mayDiffer(&l.instances, in, old)
 		if err != nil {
 			return nil, err
 		}
-		if first.Differs(r.InputDigest) {
+		if differs {
 			return fmt.Errorf("%w; it is %v; repeat the first input, or choose another ID", ErrOtherInput, old.ShownStatus()), nil
 		}
 	}
@@ -97,19 +97,24 @@ func (rd *readers) whyMissing(ref InstanceRef) error {
 	})
 }
 
-// firstInput returns the digest of the input with which a run was started. A child has none, and neither has a run from
-// before format level 8. Their history has that input until they continue as new.
-func (is *instances) firstInput(in *loadedInstance, run *partition.Record) (history.InputDigest, error) {
-	if len(run.Input) > 0 || run != in.record || run.FirstExecution != "" {
-		return run.Input, nil
+// mayDiffer reports whether a start is refused for its input. The first digest may have been made in another way. A child
+// has none, and neither has a run from before format level 8. Then the history has the first input, until the run
+// continues as new. A client that has made its own digest reads that input after the refusal, and compares it.
+func (r *StartRequest) mayDiffer(is *instances, in *loadedInstance, run *partition.Record) (bool, error) {
+	if run.Input.Comparable(r.InputDigest) || run != in.record || run.FirstExecution != "" {
+		return run.Input.Differs(r.InputDigest), nil
+	}
+	if !r.InputDigest.IsPlain() {
+		fromOutbox := r.Identity.Receipt && !r.Identity.Direct // no client waits for it
+		return !fromOutbox, nil
 	}
 	first, err := firstEvents(&is.state, in.addr, run)
 	for _, e := range first {
 		if started, ok := e.Body.(*history.ExecutionStarted); ok {
-			return steady.DigestOf(started.Input, is.now), err
+			return steady.DigestOf(started.Input, is.now).Differs(r.InputDigest), err
 		}
 	}
-	return nil, err
+	return false, err
 }
 
 // refuseStart answers the start of another orchestration or of an entity, because a run has or had the ID. If nobody
