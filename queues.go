@@ -29,7 +29,8 @@ var (
 //
 //	out, err := Agent.Call(o, req, reprise.InQueue(Runs, tenant))
 //
-// Each start tells the cluster the limits, and the newest start wins. Limits that operators have set win over these.
+// Each start tells the cluster the limits, and the newest start wins, except during a canary. Limits that operators have
+// set win over these.
 //
 // docs/reference/queues.md has the exact rules.
 type Queue struct {

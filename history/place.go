@@ -31,7 +31,8 @@ type (
 		Tentative bool
 		// Returning is set if the run has given its place up. It goes before those that have not begun.
 		Returning bool
-		// OldLimits is set if the run was started earlier. Its limits count only if the queue has none from code.
+		// OldLimits is set if the run was started earlier, or during a canary. Its limits count only if the queue has none
+		// from code.
 		OldLimits bool
 
 		// Failure is the reason of a [QueueRefuse].

@@ -31,6 +31,10 @@ func (qo *queueOwners) address(hub history.TaskHub, queue string) partition.Queu
 // deliverToOwner records a message of a run, with all that follows from it, in the open entry.
 func (dl *delivery) deliverToOwner(sent *partition.OutboxMessage, body *history.QueueMessage, m *message) error {
 	a := dl.queueOwners.address(sent.Hub, body.Entry.Queue)
+	if body.Entry.Limits != nil && dl.cfg.Hub(sent.Hub).Canary.IsSet() { // a start names no release, so it may be the canary's
+		body = new(*body)
+		body.OldLimits = true
+	}
 	effects, err := partition.ApplyQueueMessage(dl.cfg.PartitionOf, &dl.state, a, sent.From, body, dl.now)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -147,8 +148,18 @@ func TestQueueFollowsTheNewestRelease(t *testing.T) {
 		p.canary("v2")
 		stop := p.deploy("v2", 12)
 		limitIs(10, "a canary")
+		startWith := func(limit int) {
+			if _, err := client.Run(t.Context(), p.via("abc"), billsPrice, 0, client.InQueue(reprise.NewQueue("bills", reprise.InAll(limit)), "")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		startWith(12)
+		limitIs(10, "a start during a canary")
 		p.canary("")
 		limitIs(12, "the end of the canary")
+		startWith(13)
+		limitIs(13, "a start without a canary")
+		startWith(12)
 		p.deploy("v1", 10)
 		limitIs(12, "a restart of the old release")
 		stop()
