@@ -319,3 +319,23 @@ func TestRefusedDetachedStartIsListed(t *testing.T) {
 		p.want(t, 42)
 	})
 }
+
+func TestPreviewOfAPurgeCountsTheChildrenOfADeletedRun(t *testing.T) {
+	for name, opts := range map[string][]client.StartOption{"a chosen ID": {client.WithID("batch")}, "a generated ID": nil} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPayments()
+				p.bindBatch(nil)
+				ctx, c := t.Context(), reprisetest.Start(t, p.Registry).Client()
+				wantKinds(t, c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Completed: time.Minute}}), nil)
+				h, err := client.Run(ctx, c, settleBatch, []int{-5}, opts...)
+				wantKinds(t, err, nil)
+				time.Sleep(3 * time.Minute) // simulated; retention deletes the parent, and leaves the failed child
+				plan, err := c.Preview(ctx, h.ID(), client.Change{Action: history.Purge, Recursive: true})
+				if err != nil || !slices.Contains(plan.Consequences, "1 sub-orchestration is deleted, too.") {
+					t.Errorf("the preview is %+v, %v", plan, err)
+				}
+			})
+		})
+	}
+}

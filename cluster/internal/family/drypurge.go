@@ -16,17 +16,41 @@ var errEnoughPages = errors.New("the tree is too large for a preview")
 
 // PreviewPurge returns the preview of a purge.
 func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children bool, hasArchive bool) (history.Preview, error) {
-	dry := dryPurge{finder: childFinder{trees: ts}, seen: map[history.InstanceID]bool{in.Ref.ID: true}}
+	f, err := ts.purgeFacts(ctx, in.Ref, children, hasArchive)
+	if err != nil {
+		return history.Preview{}, err
+	}
+	f.ToCheck, f.Untaken = in.ToCheck, in.Untaken
+	return preview.Purge(f), nil
+}
+
+// PreviewPurgeOfGone returns the preview of a purge of an ID without a run. The error is [leader.ErrNotFound] unless the
+// purge finds the mark of the ID, or descendants.
+func (ts *Trees) PreviewPurgeOfGone(ctx context.Context, ref leader.InstanceRef, children bool, hasArchive bool) (history.Preview, error) {
+	_, missing := ts.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err := UnlessGone(missing); err != nil {
+		return history.Preview{}, err
+	}
+	f, err := ts.purgeFacts(ctx, ref, children, hasArchive)
+	f.Gone, f.Marked = missing != nil, errors.Is(missing, leader.ErrRetired)
+	if err == nil && !f.Marked && f.Ended == 0 && !f.Incomplete {
+		err = missing
+	}
+	if err != nil {
+		return history.Preview{}, err
+	}
+	return preview.Purge(f), nil
+}
+
+func (ts *Trees) purgeFacts(ctx context.Context, ref leader.InstanceRef, children bool, hasArchive bool) (preview.PurgeFacts, error) {
+	dry := dryPurge{finder: childFinder{trees: ts}, seen: map[history.InstanceID]bool{ref.ID: true}}
 	if children {
 		tree := treePurge{children: dry.children, orphans: dry.finder.orphans, purge: dry.count} // without helpers: one goroutine
-		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: in.Ref}); err != nil && !errors.Is(err, errEnoughPages) {
-			return history.Preview{}, err
+		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: ref}); err != nil && !errors.Is(err, errEnoughPages) {
+			return preview.PurgeFacts{}, err
 		}
 	}
-	return preview.Purge(preview.PurgeFacts{
-		Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages,
-		HasArchive: hasArchive, ToCheck: in.ToCheck, Untaken: in.Untaken,
-	}), nil
+	return preview.PurgeFacts{Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages, HasArchive: hasArchive}, nil
 }
 
 // dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for

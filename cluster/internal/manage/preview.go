@@ -77,22 +77,15 @@ func (rp *Repairs) preview(ctx context.Context, c history.Change, req leader.For
 	}
 	c = rp.runs.limitToFormatLevel(c)
 	f, err := rp.forecast(ctx, req)
-	if c.Action == history.Purge && errors.Is(err, leader.ErrNotFound) { // only the status looks for the mark of the ID
-		if _, missing := rp.runs.Status(ctx, leader.StatusRequest{Instance: req.Instance}); missing != nil {
-			err = missing
-		}
-	}
-	retired := c.Action == history.Purge && errors.Is(err, leader.ErrRetired)
-	if err != nil && !retired {
+	gone := c.Action == history.Purge && errors.Is(err, leader.ErrNotFound)
+	if err != nil && !gone {
 		return history.Preview{}, err
 	}
 	if rp.layouts.Freeze().Stage != freeze.Thawed {
 		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
 	}
-	if retired {
-		return history.Preview{Consequences: []string{
-			"Retention has deleted its run. The purge frees its ID, so that a start with this ID runs again.",
-		}}, nil
+	if gone {
+		return rp.trees.PreviewPurgeOfGone(ctx, req.Instance, c.Recursive, rp.layouts.Hub(req.Instance.Hub).Archive != "")
 	}
 	if c.Action == history.Terminate && c.Recursive {
 		return rp.trees.PreviewTerminate(ctx, c, f)

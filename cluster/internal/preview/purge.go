@@ -10,11 +10,18 @@ type PurgeFacts struct {
 	HasArchive  bool                  // the task hub has an archive
 	ToCheck     []history.StepToCheck // of the orchestration itself
 	Untaken     []history.Untaken     // likewise
+	Gone        bool                  // the orchestration itself is deleted already
+	Marked      bool                  // retention has left the mark of its ID
 }
 
 // Purge returns the preview of a purge of an orchestration.
 func Purge(f PurgeFacts) history.Preview {
 	s := consequences{"It is deleted for good, with its input, result and history.", "A start with its ID then begins a new instance, even if it repeats an earlier start."}
+	if f.Marked {
+		s = consequences{"Retention has deleted its run. The purge frees its ID, so that a start with this ID runs again."}
+	} else if f.Gone {
+		s = consequences{"Its run is deleted already."}
+	}
 	if len(f.ToCheck) > 0 {
 		s = append(s, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
 	}
