@@ -37,6 +37,8 @@ type UpdateReply struct {
 	Failure *history.Failure
 	// Refused is set if the update had no effect, and no rewind delivers it.
 	Refused bool
+	// FreesID is set if the update has not used up its message ID.
+	FreesID bool `msgpack:",omitempty"`
 }
 
 // SendRequest sends an event or an update to the open run of an instance, or else to a new one.

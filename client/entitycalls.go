@@ -87,6 +87,6 @@ func (c *Client) askEntity(ctx context.Context, id history.InstanceID, operation
 	if failure != nil && failure.Type == history.FailureReplyGone {
 		return history.OperationResult{}, what.failed(&callError{failure.Message, ErrReplyGone})
 	}
-	c.uncountIf(failure != nil)
+	c.uncountIf(m.GetFreesId())
 	return history.OperationResult{Result: m.GetResult(), Failure: failure}, nil
 }

@@ -154,6 +154,7 @@ func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, e
 		return err
 	})
 	if err == nil {
+		s.client.uncountIf(m.GetReply().GetFreesId())
 		return m, nil
 	}
 	if err = s.explain(ctx, err); errors.Is(err, ErrExists) && !errors.Is(err, ErrOtherOrchestrator) {

@@ -62,18 +62,19 @@ func (c *Client) AskUpdate(ctx context.Context, id history.InstanceID, name stri
 
 func (c *Client) askUpdate(ctx context.Context, id history.InstanceID, name string, in datum) (Reply, error) {
 	sender := c.identified(ctx, history.KindUpdateRequested, id, name, in)
-	reply, err := sender.sendUpdate(ctx, id, name, in.payload)
-	if err != nil || !reply.Refused || sender == c {
+	reply, free, err := sender.sendUpdate(ctx, id, name, in.payload)
+	if err != nil || !reply.Refused || free || sender == c {
 		return reply, err
 	}
-	// The check may have refused it to an earlier attempt of the activity, and accept it now.
+	// A leader of release 0.6 repeats the refusal that an earlier attempt of the activity has got.
 	if attempt := reprise.AttemptWithoutKey(c.activityOf(ctx)).Number; attempt > 1 {
-		return c.WithMessageID(fmt.Sprint(*sender.messageID, "-", attempt)).sendUpdate(ctx, id, name, in.payload)
+		reply, _, err = c.WithMessageID(fmt.Sprint(*sender.messageID, "-", attempt)).sendUpdate(ctx, id, name, in.payload)
 	}
-	return reply, nil
+	return reply, err
 }
 
-func (c *Client) sendUpdate(ctx context.Context, id history.InstanceID, name string, in history.Payload) (Reply, error) {
+// sendUpdate also reports whether the message ID is still free.
+func (c *Client) sendUpdate(ctx context.Context, id history.InstanceID, name string, in history.Payload) (_ Reply, free bool, _ error) {
 	what := c.sends(id, "update", name, "update %q of %q")
 	what.long = true
 	var m *reprisev1.UpdateInstanceResponse
@@ -88,9 +89,11 @@ func (c *Client) sendUpdate(ctx context.Context, id history.InstanceID, name str
 		return err
 	})
 	if err != nil {
-		return Reply{}, err
+		return Reply{}, false, err
 	}
-	return replyFromWire(what, m)
+	c.uncountIf(m.GetFreesId())
+	reply, err := replyFromWire(what, m)
+	return reply, m.GetFreesId(), err
 }
 
 func replyFromWire(what call, m *reprisev1.UpdateInstanceResponse) (Reply, error) {

@@ -78,6 +78,8 @@ type OperationResult struct {
 	Changed bool `json:"-" msgpack:"-"`
 	// ReadOnly is true if Go code has neither changed the state nor sent anything.
 	ReadOnly bool `json:"-" msgpack:"-"`
+	// FreesID is set in the reply to a call that has not used up its message ID. Clients do not return it.
+	FreesID bool `json:"-" msgpack:",omitempty"`
 }
 
 // CallIDLevel is the format level from which a client's call of an entity can have a message ID.

@@ -17,7 +17,7 @@ type Update struct {
 	FirstExecution history.ExecutionID
 	// Done is set if there is a reply.
 	Done bool
-	// Refused is set if the code has not taken the update, and never will.
+	// Refused is set if the code has not taken the update, and never will. For a call of an entity, see [FreeCallID].
 	Refused bool
 	Result  history.Payload
 	Failure *history.Failure

@@ -314,3 +314,69 @@ func TestActivityReplacesItsFailedRun(t *testing.T) {
 		})
 	}
 }
+
+// The first attempt asks in vain until its request takes effect, and then fails. The second one succeeds at once.
+func TestRepeatedPollTakesEffectOnce(t *testing.T) {
+	tryTake := reprise.NewOperation[int, bool](coinJar, "tryTake")
+	till, pay := reprise.NewOrchestrator[int, int]("till"), reprise.NewUpdate[int, int]("pay")
+	update := func(ctx context.Context, c *client.Client) bool {
+		_, err := client.Update(ctx, c, "till", pay, 20)
+		return err == nil
+	}
+	for name, ask := range map[string]func(context.Context, *client.Client) bool{
+		"a call that only reads": func(ctx context.Context, c *client.Client) bool {
+			took, _ := client.CallEntity(ctx, c, coinJarOfAnn, tryTake, 20)
+			return took
+		},
+		"a refused update":            update,
+		"an update without a handler": update,
+		"a refused update with a start": func(ctx context.Context, c *client.Client) bool {
+			_, _, err := client.RunAndUpdate(ctx, c, till, 0, pay, 20, client.StartOnce("till"))
+			return err == nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				reprise.Bind(r, tryTake, func(_ *reprise.EntityContext, balance *int, cents int) (bool, error) {
+					if *balance < cents {
+						return false, nil
+					}
+					*balance -= cents
+					return true, nil
+				})
+				reprise.Bind(r, till, func(o *reprise.Orchestration, paid int) (int, error) {
+					closed := error(errBounced)
+					if strings.HasSuffix(name, "handler") {
+						closed = o.Sleep(30 * time.Second)
+					}
+					pay.Check(o, func(int) error { return closed })
+					pay.Handle(o, func(cents int) (int, error) { paid += cents; return paid, nil })
+					closed = o.Sleep(30 * time.Second)
+					err := o.Sleep(3 * time.Minute)
+					return paid, err
+				})
+				sender := bindSender(r, func(ctx context.Context, c *client.Client, attempt int) (string, error) {
+					for !ask(ctx, c) && ctx.Err() == nil {
+						time.Sleep(20 * time.Second) // simulated; the money arrives, or the till opens
+					}
+					return "", errOfFirstAttempt(attempt)
+				}, reprise.Retry(2, time.Minute))
+				ctx, c := t.Context(), start(t, r).Client()
+				if !strings.HasSuffix(name, "start") {
+					_, err := client.Run(ctx, c, till, 0, client.WithID("till"))
+					wantKinds(t, err, nil)
+				}
+				h, err := client.Run(ctx, c, sender, 0)
+				wantKinds(t, err, nil)
+				time.Sleep(30 * time.Second) // simulated; the first attempt asks twice
+				wantKinds(t, client.Signal(ctx, c, coinJarOfAnn, coinJarDeposit, dueBill{Cents: 50}), nil)
+				_, err = h.Result(ctx)
+				wantKinds(t, err, nil)
+				paid, err := client.Attach(c, till, "till").Result(ctx)
+				wantKinds(t, err, nil)
+				wantCoinJarBalance(t, c, 30+paid)
+			})
+		})
+	}
+}

@@ -104,9 +104,11 @@ func (x *CallEntityRequest) GetMessageId() string {
 
 // CallEntityResponse has the result of the operation, or its failure.
 type CallEntityResponse struct {
-	state         protoimpl.MessageState          `protogen:"open.v1"`
-	Result        []byte                          `protobuf:"bytes,1,opt,name=result,proto3,oneof" json:"result,omitempty"`
-	Failure       *durabletask.TaskFailureDetails `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	state   protoimpl.MessageState          `protogen:"open.v1"`
+	Result  []byte                          `protobuf:"bytes,1,opt,name=result,proto3,oneof" json:"result,omitempty"`
+	Failure *durabletask.TaskFailureDetails `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	// frees_id means that the call has not used up its message ID.
+	FreesId       bool `protobuf:"varint,3,opt,name=frees_id,json=freesId,proto3" json:"frees_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,6 +155,13 @@ func (x *CallEntityResponse) GetFailure() *durabletask.TaskFailureDetails {
 		return x.Failure
 	}
 	return nil
+}
+
+func (x *CallEntityResponse) GetFreesId() bool {
+	if x != nil {
+		return x.FreesId
+	}
+	return false
 }
 
 type ListFailedSignalsRequest struct {
@@ -523,10 +532,11 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\x14parent_trace_context\x18\x04 \x01(\v2$.reprise.durabletask.v1.TraceContextR\x12parentTraceContext\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x05 \x01(\tR\tmessageIdB\b\n" +
-	"\x06_input\"\x82\x01\n" +
+	"\x06_input\"\x9d\x01\n" +
 	"\x12CallEntityResponse\x12\x1b\n" +
 	"\x06result\x18\x01 \x01(\fH\x00R\x06result\x88\x01\x01\x12D\n" +
-	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailureB\t\n" +
+	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\x12\x19\n" +
+	"\bfrees_id\x18\x03 \x01(\bR\afreesIdB\t\n" +
 	"\a_result\"\xcb\x01\n" +
 	"\x18ListFailedSignalsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +

@@ -424,7 +424,9 @@ type UpdateInstanceResponse struct {
 	Result  *wrapperspb.BytesValue          `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
 	Failure *durabletask.TaskFailureDetails `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
 	// refused means that the update was not done and not recorded.
-	Refused       bool `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused bool `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
+	// frees_id means that the update has not used up its message ID.
+	FreesId       bool `protobuf:"varint,4,opt,name=frees_id,json=freesId,proto3" json:"frees_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +482,13 @@ func (x *UpdateInstanceResponse) GetRefused() bool {
 	return false
 }
 
+func (x *UpdateInstanceResponse) GetFreesId() bool {
+	if x != nil {
+		return x.FreesId
+	}
+	return false
+}
+
 var File_reprise_v1_orchestration_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_orchestration_proto_rawDesc = "" +
@@ -514,11 +523,12 @@ const file_reprise_v1_orchestration_proto_rawDesc = "" +
 	"\x04tags\x18\x04 \x03(\v2+.reprise.v1.UpdateInstanceRequest.TagsEntryR\x04tags\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x01\n" +
 	"\x16UpdateInstanceResponse\x123\n" +
 	"\x06result\x18\x01 \x01(\v2\x1b.google.protobuf.BytesValueR\x06result\x12D\n" +
 	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\x12\x18\n" +
-	"\arefused\x18\x03 \x01(\bR\arefused2\xf9\x02\n" +
+	"\arefused\x18\x03 \x01(\bR\arefused\x12\x19\n" +
+	"\bfrees_id\x18\x04 \x01(\bR\afreesId2\xf9\x02\n" +
 	"\x14OrchestrationService\x12Z\n" +
 	"\x0fExecuteInstance\x12\".reprise.v1.ExecuteInstanceRequest\x1a#.reprise.v1.ExecuteInstanceResponse\x12T\n" +
 	"\rQueryInstance\x12 .reprise.v1.QueryInstanceRequest\x1a!.reprise.v1.QueryInstanceResponse\x12W\n" +

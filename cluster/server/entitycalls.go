@@ -33,7 +33,7 @@ func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityR
 	if err != nil {
 		return nil, fmt.Errorf("call %q of %q: %w", m.GetOperation(), ref.ID, err)
 	}
-	return &reprisev1.CallEntityResponse{Result: r.Result, Failure: wire.FromFailure(r.Failure)}, nil
+	return &reprisev1.CallEntityResponse{Result: r.Result, Failure: wire.FromFailure(r.Failure), FreesId: r.FreesID}, nil
 }
 
 // ListFailedSignals returns a page of what nobody has handled.

@@ -83,5 +83,5 @@ func (s *orchestrationService) UpdateInstance(ctx context.Context, m *reprisev1.
 }
 
 func replyToWire(r leader.UpdateReply) *reprisev1.UpdateInstanceResponse {
-	return &reprisev1.UpdateInstanceResponse{Result: wire.FromPayload(r.Result), Failure: wire.FromFailure(r.Failure), Refused: r.Refused}
+	return &reprisev1.UpdateInstanceResponse{Result: wire.FromPayload(r.Result), Failure: wire.FromFailure(r.Failure), Refused: r.Refused, FreesId: r.FreesID}
 }

@@ -40,7 +40,7 @@ func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationRe
 	default:
 		reply, err = receive(ctx, w.told, rd.ended)
 	}
-	return history.OperationResult{Result: reply.Result, Failure: reply.Failure}, err
+	return history.OperationResult{Result: reply.Result, Failure: reply.Failure, FreesID: reply.Refused && req.MessageID != ""}, err
 }
 
 type callCommand CallRequest
@@ -58,7 +58,7 @@ func (r *callCommand) known(l *loop, q *request, in *loadedInstance) (bool, erro
 // answerAgain answers a call with what is remembered of it.
 func (r *callCommand) answerAgain(l *loop, q *request, u *partition.Update) {
 	if u.Done {
-		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure})
+		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
 	} else {
 		l.answerUpdate(q, nil)
 	}
@@ -74,8 +74,7 @@ func (r *callCommand) do(l *loop, q *request, in *loadedInstance) error {
 func (es *entities) tellOutcomes(in *loadedInstance, j *job) error {
 	for i, result := range j.batch.Results {
 		if reply := partition.ReplyToClient(j.messages[i].Event.Body, result); reply != nil {
-			partition.FreeCallID(&es.state, in.addr, reply, result, es.now.Add(maxAheadOfClock))
-			es.tellReply(in, reply, false)
+			es.tellReply(in, reply, partition.FreeCallID(&es.state, in.addr, reply, result, es.now.Add(maxAheadOfClock)))
 		}
 	}
 	return es.failedSignals.record(in, j)

@@ -27,6 +27,9 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	}
 	sent, since, until := q.identity.Sent, l.now.Add(-history.ReceiptAge), l.now.Add(maxAheadOfClock)
 	receipt, err := partition.ReadReceipt(&l.state, in.addr, q.identity.ID, sent, since, until)
+	if receipt != nil && update != nil && q.identity.ByActivity && receipt.Code == codeOK && sent.After(receipt.Sent) {
+		receipt, err = q.freeRefused(l, in, receipt, since, until)
+	}
 	if err == nil && receipt == nil && update != nil {
 		receipt, err = q.tiedToEndedRun(l, in, since, until)
 	}
@@ -70,6 +73,20 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		return false, nil
 	}
 	return true, nil
+}
+
+// freeRefused frees the message ID of an update that a check has refused, and returns the receipt that answers the request
+// then. An activity has the same ID each time that it asks, and the check may accept the update now.
+func (q *request) freeRefused(l *loop, in *loadedInstance, receipt *partition.Receipt, since, until time.Time) (*partition.Receipt, error) {
+	u, err := partition.ReadUpdateByReceipt(&l.state, in.addr, q.identity.ID, receipt)
+	if err != nil || !u.Refused {
+		return receipt, err
+	}
+	refused := &history.UpdateRequested{Request: q.identity.ID, Sent: receipt.Sent}
+	if err := partition.FreeMessageID(&l.state, in.addr, refused, codeUnhandled, false, until); err != nil {
+		return nil, err
+	}
+	return partition.ReadReceipt(&l.state, in.addr, q.identity.ID, q.identity.Sent, since, until)
 }
 
 // retriesRun reports whether a later start with a message ID is to replace the run of its receipt, which has not completed.

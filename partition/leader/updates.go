@@ -33,6 +33,8 @@ func (l *Leader) update(ctx context.Context, req *updateCommand, or *orStart) (a
 	}
 	for {
 		if a, err := l.awaitReply(ctx, req, or); a.Reply.Failure != withdrawn {
+			gone := a.Reply.Failure != nil && a.Reply.Failure.Type == history.FailureReplyGone
+			a.Reply.FreesID = a.Reply.Refused && !gone && req.Identity.ByActivity && req.Identity.Receipt
 			return a, err
 		}
 	}
