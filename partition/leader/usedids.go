@@ -100,7 +100,7 @@ func (rd *readers) whyMissing(ref InstanceRef) error {
 // mayDiffer reports whether a start is refused for its input. The first digest may have been made in another way. A child
 // has none, and neither has a run from before format level 8. Then the history has the first input, until the run
 // continues as new. A client that has made its own digest reads that input after the refusal, and compares it.
-func (r *StartRequest) mayDiffer(is *instances, in *loadedInstance, run *partition.Record) (bool, error) {
+func (r *startCommand) mayDiffer(is *instances, in *loadedInstance, run *partition.Record) (bool, error) {
 	if run.Input.Comparable(r.InputDigest) || run != in.record || run.FirstExecution != "" {
 		return run.Input.Differs(r.InputDigest), nil
 	}
