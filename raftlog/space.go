@@ -21,6 +21,11 @@ import (
 const (
 	// freeingPause is the time between two passes that free space.
 	freeingPause = 15 * time.Second
+	// Keys begin with a hash, so a pass that compacts may write the whole state again, however little it frees. The next
+	// one must earn what that has written: restBytesPerSecond by waiting, and deletedWorth for each byte that is deleted.
+	restBytesPerSecond, deletedWorth = 1 << 20, 64
+	// estimatePause is how long Pebble gets after a flush to estimate what the new tables delete.
+	estimatePause = time.Second
 	// sliceBytes is about how much of the state store such a pass compacts at a time.
 	sliceBytes = 16 << 20
 	// noRoomPause is how long a store starts no compaction after one had no room.
@@ -66,8 +71,9 @@ func (h *Host) FreeSpace() { chans.Signal(h.freer.asked) }
 // spaceFreer frees the space of deleted data while the disk is short of it.
 type spaceFreer struct {
 	host   *Host
-	asked  chan struct{} // capacity 1: see [Host.FreeSpace]
-	active atomic.Bool   // set during a pass
+	asked  chan struct{}  // capacity 1: see [Host.FreeSpace]
+	active atomic.Bool    // set during a pass
+	last   compactingPass // only run uses it
 }
 
 // run answers FreeSpace until the host closes.
@@ -85,6 +91,21 @@ func (f *spaceFreer) run() {
 		chans.Sleep(h.open, freeingPause)
 	}
 }
+
+// compactingPass is a pass that has compacted the state store.
+type compactingPass struct {
+	ended   time.Time
+	written uint64 // bytes
+}
+
+// isEarned reports whether the next one may begin. The time counts, too, because Pebble's estimate of the deleted
+// bytes assumes rows of average size.
+func (p compactingPass) isEarned(m *pebble.Metrics) bool {
+	deleted := m.Table.Garbage.PointDeletionsBytesEstimate + m.Table.Garbage.RangeDeletionsBytesEstimate
+	return time.Since(p.ended).Seconds()*restBytesPerSecond+float64(deleted)*deletedWorth >= float64(p.written)
+}
+
+func compactedBytes(db *pebble.DB) uint64 { return db.Metrics().Total().TableBytesCompacted }
 
 // pass cuts the logs, and compacts the state store in slices. Unlike [Host.Compact], it needs little space, keeps
 // the log that followers usually get, and writes nothing again that is already in the last level.
@@ -106,6 +127,11 @@ func (f *spaceFreer) pass() (failed error) {
 	if err := h.flusher.flush(); err != nil || len(h.DamagedFiles()) > 0 { // a compaction might wait behind one that fails
 		return errors.Join(failed, err)
 	}
+	if !f.last.isEarned(h.state.Metrics()) && (!chans.Sleep(h.open, estimatePause) || !f.last.isEarned(h.state.Metrics())) {
+		return failed
+	}
+	before := compactedBytes(h.state)
+	defer func() { f.last = compactingPass{time.Now(), compactedBytes(h.state) - before} }()
 	bounds, err := sliceBounds(h.state)
 	if err != nil {
 		return errors.Join(failed, err)
