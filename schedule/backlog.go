@@ -79,6 +79,7 @@ func (st *step) startOldest() {
 	}
 	t := calendar.upTo(w.After, w.To)
 	if t.IsZero() || w.Cause == WasMissed && st.hadAllRuns() {
+		st.skipTimes(calendar, w.After, w.To, hasEnded)
 		st.Ran = st.Ran.without(w.After, w.To)
 		st.Backlog = st.Backlog[1:]
 		return

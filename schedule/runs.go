@@ -8,6 +8,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// hasEnded is why the times are skipped that still wait at the last run.
+const hasEnded = "the schedule has ended"
+
 // startOrSkip starts a run, or records why that is not possible.
 func (st *step) startOrSkip(r Run) {
 	if why := st.start(&r); why != "" {
@@ -18,7 +21,7 @@ func (st *step) startOrSkip(r Run) {
 // start starts a run. It returns why that is not possible.
 func (st *step) start(r *Run) (why string) {
 	if r.counts() && st.hadAllRuns() {
-		return "the schedule has ended"
+		return hasEnded
 	}
 	r.Began = st.Now
 	if r.Instance == "" {

@@ -148,7 +148,7 @@ func TestMissed(t *testing.T) {
 		{"all signals at once", func(s *Spec) {
 			s.Missed, s.Target = RunAll, Target{Entity: "@e@k", Operation: "op"}
 		}, "12:10 12:20 12:30 12:40 12:50 13:00", ""},
-		{"only four runs", func(s *Spec) { s.Missed, s.Runs = RunAll, 4 }, "12:10 12:20 12:30 12:40", ""},
+		{"only four runs", func(s *Spec) { s.Missed, s.Runs = RunAll, 4 }, "12:10 12:20 12:30 12:40", "13:00x2"},
 	} {
 		for _, paused := range []bool{true, false} {
 			t.Run(fmt.Sprint(c.name, paused), func(t *testing.T) {

@@ -292,11 +292,11 @@ func (s *scheduled) problems(state schedule.State, ran runs) (wrong []string) {
 	if len(left) > 0 {
 		complain("it ran at times that it does not have: %v", left)
 	}
-	n := int64(len(missing))
-	if s.spec.Runs > 0 && s.spec.AfterOutage() != s.spec.AfterPause() { // times that wait at its last run are gone, and a later one may be skipped
-		n -= min(max(n-state.SkippedCount, 0), afterLastRun)
+	if s.spec.Runs == 0 {
+		afterLastRun = 0
 	}
-	if n != state.SkippedCount || n > 0 && s.runsAll() {
+	// No policy runs the times that still wait when the schedule has had all its runs. They are skipped, too.
+	if n := int64(len(missing)); n != state.SkippedCount || n > afterLastRun && s.runsAll() {
 		complain("%d times have not run, %d were skipped: %v", n, state.SkippedCount, missing)
 	}
 	if s.spec.Runs > 0 && count != s.spec.Runs {

@@ -44,6 +44,8 @@ func TestScheduleProblems(t *testing.T) {
 		{"one was skipped that must run", schedule.Spec{Runs: 3, Missed: schedule.RunAll}, nil, skipped(15), ranAt(5, 10, 20), "1 times have not run, 1 were skipped"},
 		{"the last one was forgotten", schedule.Spec{Until: at(16)}, nil, skipped(), ranAt(5, 10), "1 times have not run"},
 		{"it ended at its end", schedule.Spec{Until: at(15)}, nil, skipped(), ranAt(5, 10), ""},
+		{"some waited at the last run", schedule.Spec{Runs: 1, Missed: schedule.RunAll}, nil, skipped(10, 15), ranAt(5), ""},
+		{"one was forgotten after the last run", schedule.Spec{Runs: 1, Target: schedule.Target{Template: momentTemplate}}, nil, skipped(15), ranAt(5), "2 times have not run, 1 were skipped"},
 		{"too many", schedule.Spec{Runs: 1}, nil, skipped(), ranAt(5, 10), "2 times ran instead of 1"},
 		{"at a wrong time", schedule.Spec{Runs: 1}, nil, skipped(), ranAt(5, 6), "times that it does not have"},
 		{"a trigger", schedule.Spec{Runs: 1}, []history.InstanceID{"run 1"}, skipped(), ranAt(5, 5), ""},
