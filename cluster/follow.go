@@ -41,6 +41,7 @@ func (n *Node) follow(ctx context.Context) {
 		}
 		n.hosts.Dispatcher.Nudge()
 		n.hosts.Dispatcher.StoreSightings()
+		n.hosts.Directory.StoreHubs()
 		if s := idle.Of(ctx); s != nil && n.hosts.Directory.Any() {
 			s.Stir() // workers change things without a write
 		}

@@ -402,7 +402,7 @@ func (n *Node) connect() {
 		Own: jobs.Activities(), Yielded: n.code.HasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
 		WorkerCapacity: n.hosts.Directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.hosts.Pool.TakeActivity), HasWorkers: n.hosts.Directory.AnyAt, HadWorkers: n.hosts.Directory.AnyListed,
-		TimeLeftOnWorkers: n.hosts.Pool.TimeLeft, HasWitnesses: n.hosts.Pool.HasWitnesses(), Witnessed: n.hosts.Directory.Witnessed,
+		TimeLeftOnWorkers: n.hosts.Pool.TimeLeft, HasWitnesses: n.hosts.Pool.HasWitnesses(), Witnessed: n.hosts.Directory.Witnessed, AfterRestart: n.hosts.Pool.AfterRestart,
 		Gateway: n.hosts.Gateway, GoWorkers: n.hosts.GoWorkersToIndex, Nearness: n.hosts.Nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		HadOtherSDKs: n.hosts.Directory.AnyOfOtherSDKs, SilentWorker: n.hosts.Pool.LastSilence,
 		SilentNode: func(present map[peer.NodeID]uint64) time.Time {

@@ -97,6 +97,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.finishActivities(ctx)
 	needed := n.serveOthers(ctx, began)
 	n.hosts.StoreLastSightings(!needed)
+	n.hosts.Pool.StoreLastHubs()
 	if time.Since(handedOver) > time.Second { // long enough to win an election
 		n.HandOver(ctx)
 	}

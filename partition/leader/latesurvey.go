@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// The attempts of a Go worker outlive its node. If such a worker has not reached another node by the end of the
-// survey, the survey goes on for its task hub alone. Until then, the leader begins no attempt of that task hub which
-// an earlier leader may have begun. All else goes on.
+// The attempts of a worker outlive its node. If a Go worker has not reached another node by the end of the survey, or
+// all nodes have restarted under any worker, the survey goes on for its task hub alone. Until then, the leader begins
+// no attempt of that task hub which an earlier leader may have begun. All else goes on.
 
-// LateSurvey is called after [Dispatcher].Survey. It calls report with the attempts that Go workers have claimed
+// LateSurvey is called after [Dispatcher].Survey. It calls report with the attempts that workers have claimed
 // since, and with the task hubs whose workers may still claim some. It reports at once, and then until no task hub
 // is left or ctx is done. It never adds a task hub to its first report.
 type LateSurvey func(ctx context.Context, partition uint32, epoch uint64, report func(found []AttemptID, awaited []history.TaskHub))

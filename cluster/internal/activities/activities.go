@@ -59,6 +59,9 @@ type Config struct {
 	// that this node knows. It may be nil, and must not block.
 	HasWitnesses bool
 	Witnessed    func(match func(leader.AttemptID) bool) []local.Witnessed
+	// AfterRestart returns the task hubs in which such workers may have attempts that no node knows, and how long this
+	// node waits for them; 0 if it has not just restarted. It may be nil.
+	AfterRestart func() ([]history.TaskHub, time.Duration)
 	// EarlierHubs had Go workers before this process began, which may come back and say what they still run.
 	// EarlierSDKHubs had other workers, which cannot say that.
 	EarlierHubs, EarlierSDKHubs map[history.TaskHub]bool

@@ -8,6 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -36,6 +37,9 @@ type surveyAnswer struct {
 	// Witnessed are attempts on other nodes. Process is that of the node which answers.
 	Witnessed []local.Witnessed `msgpack:",omitempty"`
 	Process   uint64            `msgpack:",omitempty"`
+	// Awaited and GraceLeft are those of [Config].AfterRestart.
+	Awaited   []history.TaskHub `msgpack:",omitempty"`
+	GraceLeft time.Duration     `msgpack:",omitempty"`
 }
 
 // Audit asks a node which attempts it still has; the others are lost. It is for a node whose

@@ -24,8 +24,9 @@ type Dispatcher struct {
 	inGo     atomic.Pointer[goIndex]
 
 	whereabouts whereabouts
-	requests    atomic.Uint64 // the number of the last [runStamp]
-	turns       sync.Map      // has a *leader.AttemptID for each open call of TurnRunsOn
+	restart     atomic.Pointer[restartGrace] // by the last survey
+	requests    atomic.Uint64                // the number of the last [runStamp]
+	turns       sync.Map                     // has a *leader.AttemptID for each open call of TurnRunsOn
 
 	mu           sync.Mutex // guards all below
 	targets      map[peer.NodeID]*target
@@ -288,20 +289,25 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
 	defer cancel()
 	var mu sync.Mutex
-	var all []leader.AttemptID
-	var witnessed []local.Witnessed
-	var answered []uint64
+	var answers []surveyAnswer
 	var wg sync.WaitGroup
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
 			found := d.surveyNode(ctx, node, partition, epoch)
 			d.adoptSurveyed(node, found)
 			mu.Lock()
-			all, witnessed, answered = append(all, found.Attempts...), append(witnessed, found.Witnessed...), append(answered, found.Process)
+			answers = append(answers, found)
 			mu.Unlock()
 		})
 	}
 	wg.Wait()
+	d.restart.Store(restartGraceOf(answers))
+	var all []leader.AttemptID
+	var witnessed []local.Witnessed
+	var answered []uint64
+	for _, found := range answers {
+		all, witnessed, answered = append(all, found.Attempts...), append(witnessed, found.Witnessed...), append(answered, found.Process)
+	}
 	return append(all, d.adoptWitnessed(witnessed, answered)...)
 }
 

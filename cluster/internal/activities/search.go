@@ -33,7 +33,7 @@ const (
 type claimsRequest struct {
 	// Epochs are those of the leaders that ask, by partition.
 	Epochs map[uint32]uint64
-	// Attempts are the ones in question. None: all that earlier leaders of these partitions have begun on Go workers.
+	// Attempts are the ones in question. None: all that earlier leaders of these partitions have begun on workers.
 	Attempts []leader.AttemptID
 }
 
@@ -264,6 +264,9 @@ func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) 
 	witnessed := w.cfg.witnessed(func(id leader.AttemptID) bool { return id.Partition == partition && id.Fence.Epoch < epoch })
 	ids, ok := w.survey(from, partition, epoch)
 	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.whereabouts.gone(), Witnessed: witnessed, Process: w.cfg.Process}
+	if w.cfg.AfterRestart != nil {
+		answer.Awaited, answer.GraceLeft = w.cfg.AfterRestart()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {
@@ -276,19 +279,22 @@ func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) 
 
 // LateSurvey is a [leader.LateSurvey].
 func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uint64, report func([]leader.AttemptID, []history.TaskHub)) {
+	restart := d.restart.Load()
 	awaited := missingIn(d.Sightings(), nil) // any worker may have moved while the survey went from node to node
+	awaited = slices.Compact(slices.Sorted(slices.Values(append(awaited, restart.awaited()...))))
 	if len(awaited) == 0 {
 		report(nil, nil)
 	}
 	for until := time.Now().Add(workerwire.ClaimGrace); len(awaited) > 0; {
-		found, _, missing := d.askForClaims(ctx, claimsRequest{Epochs: map[uint32]uint64{partition: epoch}})
+		found, witnessed, missing := d.askForClaims(ctx, claimsRequest{Epochs: map[uint32]uint64{partition: epoch}})
 		if ctx.Err() != nil {
 			return
 		}
 		awaited = slices.DeleteFunc(slices.Clone(awaited), func(hub history.TaskHub) bool {
-			return !slices.Contains(missing, hub) || time.Now().After(until)
+			return (!slices.Contains(missing, hub) || time.Now().After(until)) && !slices.Contains(restart.awaited(), hub)
 		})
-		if report(d.adoptClaimable(found), awaited); len(awaited) > 0 {
+		news := append(d.adoptClaimable(found), d.adoptWitnessed(restart.beating(witnessed), nil)...)
+		if report(news, awaited); len(awaited) > 0 {
 			chans.Sleep(ctx, searchPause)
 		}
 	}
@@ -308,7 +314,10 @@ func (w *Runner) claims(from peer.NodeID, req claimsRequest) claimsAnswer {
 	for _, id := range req.Attempts {
 		asked[id] = true
 	}
-	answer := claimsAnswer{Process: w.cfg.Process, Witnessed: w.cfg.witnessed(func(id leader.AttemptID) bool { return asked[id] })}
+	inQuestion := func(id leader.AttemptID) bool {
+		return asked[id] || len(asked) == 0 && id.Fence.Epoch < req.Epochs[id.Partition]
+	}
+	answer := claimsAnswer{Process: w.cfg.Process, Witnessed: w.cfg.witnessed(inQuestion)}
 	w.mu.Lock()
 	for partition, epoch := range req.Epochs {
 		w.see(partition, epoch, from)

@@ -52,13 +52,61 @@ func (d *Dispatcher) adoptWitnessed(all []local.Witnessed, answered []uint64) (i
 	return ids
 }
 
+// restartGrace is the time after a restart of all nodes in which workers may bring attempts that no node knows.
+type restartGrace struct {
+	hubs  []history.TaskHub
+	until time.Time
+}
+
+// restartGraceOf returns what the answers to a survey say. One node that has kept running ends the grace: it is a
+// witness, and the death of a single node must not hold back all that waits.
+func restartGraceOf(answers []surveyAnswer) *restartGrace {
+	var g restartGrace
+	for _, a := range answers {
+		if a.Process == 0 { // it has not answered
+			continue
+		}
+		if until := time.Now().Add(a.GraceLeft); g.until.IsZero() || until.Before(g.until) {
+			g.until = until
+		}
+		g.hubs = append(g.hubs, a.Awaited...)
+	}
+	return &g
+}
+
+// awaited returns the task hubs that are within the grace. g may be nil.
+func (g *restartGrace) awaited() []history.TaskHub {
+	if g == nil || !time.Now().Before(g.until) {
+		return nil
+	}
+	return g.hubs
+}
+
+// beating returns the attempts of the awaited task hubs that send heartbeats.
+func (g *restartGrace) beating(witnessed map[leader.AttemptID][]local.Witnessed) (all []local.Witnessed) {
+	for id, witnesses := range witnessed {
+		if i := slices.IndexFunc(witnesses, func(w local.Witnessed) bool { return w.Beats }); i >= 0 && g != nil && slices.Contains(g.hubs, id.Hub) {
+			all = append(all, witnesses[i])
+		}
+	}
+	return all
+}
+
 // TakeResult keeps the result of an attempt that another node has given to a worker, until a leader has recorded or
-// refused it. It returns false if this node sends nothing any more.
-func (w *Runner) TakeResult(result leader.ActivityResult) bool {
+// refused it. It returns false if this node sends nothing any more, or has no room for another claim.
+func (w *Runner) TakeResult(result leader.ActivityResult, claimed bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if id := result.Attempt; !w.stopped && w.attempts[id] == nil {
 		a := &attempt{task: leader.ActivityTask{Attempt: id, ForWorker: true}, result: &result, cancel: func(error) {}}
+		if claimed {
+			if w.lent.claimedBytes[id.Hub]+claimBytes(&a.task) > maxClaimedBytes {
+				return false
+			}
+			a.claimed = time.Now()
+			w.lent.claimedBytes[id.Hub] += claimBytes(&a.task)
+			w.lent.endedClaims++
+		}
 		w.attempts[id] = a
 		w.lent.ended++
 		w.memory.set(&a.charge, 0, resultBytes(&result))

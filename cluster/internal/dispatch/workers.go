@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -47,17 +46,16 @@ func (h *Hosts) KnownWorkers(hub history.TaskHub) []history.Worker { return h.Di
 // newWorkerParts makes the parts that run code on workers.
 func (h *Hosts) newWorkerParts() {
 	h.GoNames = local.NewGoNames(h.log, h.data, h.members, h.layouts, h.BindingsChanged)
+	earlier := h.data.Record()
 	h.Pool, h.Directory, h.Executor = workers.New(workers.Config{
 		Self: h.self, Dev: h.cfg.Dev, Process: h.process, Warden: h.code.Warden, Memory: h.memory, OperationTimeout: h.cfg.WorkerOperationTimeout,
 		ActivityGrace: h.cfg.WorkerActivityGrace, StepTimeout: h.cfg.WorkerStepTimeout, ActivityTimeout: h.cfg.WorkerActivityTimeout,
 		Processes: h.members.Processes, Gone: h.members.Gone, BoundInGo: h.MayBind, Drained: h.Drains.Has, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Tasks: h.cfg.Tasks,
 		GoWorkers: h.Gateway.Workers, GoSides: h.Gateway.Sides, GoWorkerOf: h.Gateway.WorkerOf, Changed: h.workersChanged, Room: func() { h.Runner.WorkersHaveRoom() },
-		TakeResult: func(r leader.ActivityResult) bool { return h.Runner.TakeResult(r) },
-		StoreIfAlone: func(file string, content []byte) error {
-			if !h.isOnlyNode() {
-				return nil
-			}
-			return h.data.ReplaceFile(file, content)
+		TakeResult:  func(r leader.ActivityResult, claimed bool) bool { return h.Runner.TakeResult(r, claimed) },
+		EarlierHubs: earlier.SDKHubs, Restarted: earlier.Layout != nil, PartitionOf: h.layouts.PartitionOf,
+		StoreHubs: func(hubs []history.TaskHub) error {
+			return h.data.TryUpdate(func(r *local.Record) { r.SDKHubs = hubs })
 		},
 		Retry: func() {
 			for _, l := range h.replicas.Leaders() {
@@ -65,22 +63,6 @@ func (h *Hosts) newWorkerParts() {
 			}
 		},
 	}, h.GoCode)
-	if !h.isOnlyNode() {
-		return
-	}
-	stored, err := lastwords.Load(h.cfg.FS, h.cfg.FS.PathJoin(h.cfg.DataDir, workers.SlowAttemptsFile))
-	if err == nil && len(stored) > 0 {
-		err = h.Directory.WitnessStored(stored)
-	}
-	if err != nil {
-		h.log.Warn("could not read which activities workers run; these may run again", "error", err)
-	}
-}
-
-// isOnlyNode reports whether the stored layout has no other node.
-func (h *Hosts) isOnlyNode() bool {
-	l := h.data.Record().Layout
-	return l != nil && len(l.Nodes) == 1
 }
 
 // leftToWorkers reports whether a worker asks for some work, and no Go program binds it.

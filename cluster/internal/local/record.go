@@ -48,6 +48,8 @@ type Record struct {
 	Bound map[peer.NodeID]BoundNames `json:",omitempty"`
 	// GoWorkers may have attempts. The next process waits for them, because no other node may be left that knows them.
 	GoWorkers []Sighting `json:",omitempty"`
+	// SDKHubs are the task hubs in which other workers may have attempts. The next process waits for them, too.
+	SDKHubs []history.TaskHub `json:",omitempty"`
 }
 
 // Unopened is the report of a process that has found its stores damaged at its start.

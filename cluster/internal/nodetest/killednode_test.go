@@ -8,9 +8,9 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Only an attempt that may have reached a node can have an unknown outcome.
@@ -103,33 +103,114 @@ func TestKilledNodeDoesNotWaitForAWorkerThatHadLeft(t *testing.T) {
 	})
 }
 
-func TestOnlyNodeIsKilledUnderAWorkerOfAnSDK(t *testing.T) {
-	for name, end := range map[string]func(*heldAttempt){
-		"it answers": (*heldAttempt).endsByHolder,
-		"it has died, too": func(h *heldAttempt) {
-			pass(30 * time.Second)
+// restartCase ends all nodes just after a worker of an SDK has connected to the last one and got an attempt.
+type restartCase struct {
+	nodes []string
+	back  []string // the nodes that start again
+	once  bool
+}
+
+func (c restartCase) run(t *testing.T, f func(h *heldAttempt, restart func())) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var options []reprise.ActivityOption
+		if c.once {
+			options = append(options, reprise.AtMostOnce())
+		}
+		charge := reprise.NewActivity[int, int]("charge-card", options...)
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, reprise.NewOrchestrator[int, int]("pays"), func(o *reprise.Orchestration, in int) (int, error) { return charge.Call(o, in) })
+		}
+		for _, name := range c.nodes {
+			w.start(name, len(c.nodes))
+		}
+		w.ready()
+		h := &heldAttempt{testCluster: w, holder: w.puppet(c.nodes[len(c.nodes)-1], workers.Hello{})}
+		h.ref = w.submit(startOf("pays", "order", 0))
+		h.item = h.holder.next()
+		f(h, func() {
+			for _, name := range c.nodes {
+				if w.nodes[name] != nil {
+					w.crash(name)
+				}
+			}
+			for _, name := range c.back {
+				h.holder.node = w.start(name, len(c.nodes))
+			}
+			pass(5 * time.Second) // for the elections
+			h.other = w.puppet(c.back[0], workers.Hello{})
+		})
+	})
+}
+
+func TestAllNodesAreKilledUnderAWorkerOfAnSDK(t *testing.T) {
+	one, three := []string{"n1"}, []string{"n1", "n2", "n3"}
+	for name, story := range map[string]func(*heldAttempt, func()){
+		"it answers": func(h *heldAttempt, restart func()) {
+			restart()
+			h.other.getsNothing()
+			h.endsByHolder()
+		},
+		"they are killed again": func(h *heldAttempt, restart func()) {
+			restart()
+			restart()
+			h.other.getsNothing()
+			h.endsByHolder()
+		},
+		"it sends heartbeats": func(h *heldAttempt, restart func()) {
+			for range 2 {
+				restart()
+				for range 5 {
+					h.other.getsNothing()
+					h.holder.must(h.holder.node.HeartbeatActivity(h.within(time.Minute), leader.HeartbeatRequest{Token: h.token()}))
+				}
+			}
+			h.endsByHolder()
+		},
+		"another task hub answers": func(h *heldAttempt, restart func()) {
+			restart()
+			stranger := *h.holder
+			stranger.from.Hub = "other"
+			stranger.finish(h.item, "3")
+			h.other.getsNothing()
+			h.endsByHolder()
+		},
+		"it has died, too": func(h *heldAttempt, restart func()) {
+			restart()
+			h.other.getsNothing()
+			pass(25 * time.Second)
 			h.endsByOther()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *testCluster) {
-				charge := reprise.NewActivity[int, int]("charge-card")
-				w.bind = func(r *reprise.Registry, _ string) {
-					reprise.Bind(r, reprise.NewOrchestrator[int, int]("pays"), func(o *reprise.Orchestration, in int) (int, error) { return charge.Call(o, in) })
-				}
-				w.start("n1", 1)
-				w.ready()
-				h := &heldAttempt{testCluster: w, holder: w.puppet("n1", workers.Hello{Caller: workers.Caller{Hub: history.DefaultTaskHub}})}
-				h.ref = w.submit(startOf("pays", "order", 0))
-				h.item = h.holder.next()
-				pass(2 * time.Second)
-				w.crash("n1")
-				h.holder.node = w.start("n1", 1)
-				w.ready()
-				h.other = w.puppet("n1", workers.Hello{})
-				h.other.getsNothing()
-				end(h)
-			})
-		})
+		for size, c := range map[string]restartCase{
+			"one node": {nodes: one, back: one}, "three nodes": {nodes: three, back: three}, "its node stays away": {nodes: three, back: three[:2]},
+		} {
+			t.Run(name+", "+size, func(t *testing.T) { c.run(t, story) })
+		}
 	}
+	t.Run("at most once", func(t *testing.T) {
+		restartCase{three, three, true}.run(t, func(h *heldAttempt, restart func()) {
+			restart()
+			h.other.getsNothing()
+			h.endsByHolder()
+		})
+	})
+}
+
+func TestPlannedRestartAwaitsOnlyWorkersWithAttempts(t *testing.T) {
+	restartCase{nodes: []string{"n1"}}.run(t, func(h *heldAttempt, _ func()) {
+		restart := func() {
+			h.stopNodes(h.t.Context(), 0, "n1")
+			h.holder.node = h.start("n1", 1)
+			h.ready()
+		}
+		restart()
+		h.other = h.puppet("n1", workers.Hello{})
+		h.other.getsNothing()
+		h.endsByHolder()
+		h.other.leave()
+		h.ref = h.submit(startOf("pays", "waits", 0))
+		pass(30 * time.Second) // the grace of the first restart
+		restart()
+		h.puppet("n1", workers.Hello{}).next()
+	})
 }

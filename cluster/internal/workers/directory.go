@@ -23,6 +23,8 @@ type Directory struct {
 	postponed chan struct{} // an instance was parked although a worker wants it
 	recovered chan struct{} // a worker has room again
 
+	restart restart
+
 	mu      sync.Mutex // guards the fields below, and the candidates
 	rosters map[peer.NodeID]roster
 	byHub   map[history.TaskHub][]*candidate // of the nodes that are alive
@@ -70,8 +72,8 @@ const tellPause = 200 * time.Millisecond
 func newDirectory(cfg *Config) *Directory {
 	return &Directory{
 		cfg: cfg, rosters: make(map[peer.NodeID]roster), witnessed: make(map[string]*witnessed),
-		attempts: make(map[history.AttemptToken]*witnessedAttempt),
-		untold:   make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
+		attempts: make(map[history.AttemptToken]*witnessedAttempt), restart: restart{stored: cfg.EarlierHubs},
+		untold: make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
 	}
 }
 
@@ -251,6 +253,8 @@ func (d *Directory) handleRoster(_ context.Context, r roster) (bool, error) {
 
 // learn takes the roster of any node.
 func (d *Directory) learn(r roster) {
+	d.restart.storing.Lock()
+	d.storeHubsWith(r) // before a new worker gets an attempt
 	d.mu.Lock()
 	if old := d.rosters[r.Node]; old.Process != r.Process || old.Version < r.Version {
 		if d.rosters[r.Node] = r; r.Node != d.cfg.Self {
@@ -259,6 +263,7 @@ func (d *Directory) learn(r roster) {
 		}
 	}
 	d.mu.Unlock()
+	d.restart.storing.Unlock()
 	d.NodesChanged()
 }
 

@@ -60,9 +60,13 @@ type itemKey struct {
 func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Duration, done func(reply)) *lease {
 	le := &lease{
 		item: it, ctx: ctx, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
-		token: newToken(p.cfg.Self), began: time.Now(), patience: patience, done: done,
+		began: time.Now(), patience: patience, done: done,
 	}
-	le.since = le.began
+	if le.since = le.began; it.activity != nil {
+		le.token = newAttemptToken(p.cfg.Self, it.activity.Attempt)
+	} else {
+		le.token = newToken(p.cfg.Self)
+	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		le.key.Instance = "" // the answer does not name it
 	}

@@ -19,8 +19,6 @@ import (
 
 // Pool has the workers that are connected to this node. It is safe for concurrent use.
 type Pool struct {
-	storing sync.Mutex // held while the slow attempts are stored; it comes before mu
-
 	cfg       *Config
 	directory *Directory
 	// offeredBytes are those of the answers in [Pool.passOnLater].

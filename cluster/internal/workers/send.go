@@ -90,7 +90,7 @@ func activityMessage(task *leader.ActivityTask, id int32, l *link, token string)
 	request := encoder{make([]byte, 0, 2*usualRequestBytes)}
 	request.activityRequest(&sent, id)
 	rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: tasktags.OfAttempt(task)}
-	room := l.itemBytes - envelopeBytes - len(request.data)
+	room := l.itemBytes - envelopeBytes - len(token) - len(request.data)
 	if proto.Size(rest) > room { // the added tags must not fail a call
 		rest.Tags = task.Tags
 	}
@@ -98,7 +98,7 @@ func activityMessage(task *leader.ActivityTask, id int32, l *link, token string)
 	if err != nil { // it fails only for such texts
 		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name), task.Input)
 	}
-	if bytes := len(data) + envelopeBytes; bytes > l.itemBytes {
+	if bytes := len(data) + len(token) + envelopeBytes; bytes > l.itemBytes {
 		return nil, tooLarge(fmt.Sprintf("the call of activity %q", task.Name), bytes, l.itemBytes, "pass a reference to the data")
 	}
 	return workItem(history.ActivityWork, token, data, nil), nil

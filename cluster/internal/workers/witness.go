@@ -52,7 +52,6 @@ func (p *Pool) watchRuns() {
 	time.AfterFunc(holderPause, func() {
 		if p.cfg.Ctx.Err() == nil && p.listSlowRuns() {
 			p.publish()
-			p.storeSlowAttempts()
 		}
 	})
 }

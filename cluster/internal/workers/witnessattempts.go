@@ -130,11 +130,18 @@ func (d *Directory) Witnessed(match func(leader.AttemptID) bool) (all []local.Wi
 	return all
 }
 
-// noteBeat notes a heartbeat, if this node is a witness of the attempt.
-func (d *Directory) noteBeat(t history.AttemptToken) {
+// noteBeat notes a heartbeat, if this node is a witness of the attempt. After a restart, that makes it one.
+func (p *Pool) noteBeat(t history.AttemptToken) {
+	d := p.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if w := d.attempts[t]; w != nil {
+	w := d.attempts[t]
+	if w == nil && len(d.attempts) < maxClaims {
+		if w = d.newClaim(t); w != nil {
+			w.Grace, d.attempts[t] = p.Grace(), w
+		}
+	}
+	if w != nil {
 		w.beat = time.Now()
 	}
 }
@@ -144,11 +151,11 @@ func (d *Directory) attemptOf(a Answer) *witnessedAttempt {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, w := range d.attempts {
-		if w.Token == a.Token && w.Attempt.Hub == a.From.Hub {
+		if !w.isClaim() && w.Token == a.Token && w.Attempt.Hub == a.From.Hub {
 			return w
 		}
 	}
-	return nil
+	return d.claimOf(a)
 }
 
 // takeResultAsWitness is [Pool.takeAsWitness] for an activity.
@@ -166,7 +173,7 @@ func (p *Pool) takeResultAsWitness(a Answer) bool {
 		}
 		result.Result, result.Failure = outcomeIn(m)
 	}
-	if !p.cfg.TakeResult(result) {
+	if !p.cfg.TakeResult(result, w.isClaim()) {
 		return false
 	}
 	d.mu.Lock() // only now: a leader must find either the attempt or its result

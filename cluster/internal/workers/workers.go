@@ -53,10 +53,15 @@ type Config struct {
 	Retry func()
 	// Room is called when a worker on this node may have room, after [Pool.TakeActivity] has found none.
 	Room func()
-	// TakeResult gets the result of an attempt of another node, and reports whether it will reach its leader.
-	TakeResult func(leader.ActivityResult) bool
-	// StoreIfAlone replaces a file of the data directory, unless the cluster has other nodes. It blocks, and may be nil.
-	StoreIfAlone func(file string, content []byte) error
+	// TakeResult gets the result of an attempt of another process, and reports whether it will reach its leader. claimed
+	// says that only the worker has named the attempt.
+	TakeResult func(result leader.ActivityResult, claimed bool) bool
+	// StoreHubs stores the task hubs whose workers may have attempts. It blocks, and may be nil. EarlierHubs are those
+	// of the last process. Restarted is set if there was one.
+	StoreHubs   func([]history.TaskHub) error
+	EarlierHubs []history.TaskHub
+	Restarted   bool
+	PartitionOf func(history.Slot) uint32
 	// Warden holds episodes and operations that end one worker after the other. It may be nil.
 	Warden *suspects.Warden
 	RPC    *rpc.Endpoint
