@@ -214,3 +214,30 @@ func TestPlannedRestartAwaitsOnlyWorkersWithAttempts(t *testing.T) {
 		h.puppet("n1", workers.Hello{}).next()
 	})
 }
+
+func TestAllNodesAreKilledUnderAnOperation(t *testing.T) {
+	for name, answers := range map[string]bool{"it answers": true, "it has died, too": false} {
+		t.Run(name, func(t *testing.T) {
+			withHeldEntity(t, func(h *heldEntity) {
+				for _, name := range []string{"n1", "n2", "n3"} {
+					h.crash(name)
+				}
+				h.start("n1", 3)
+				h.holder.node = h.start("n3", 3)
+				pass(5 * time.Second) // for the elections
+				h.other = h.puppet("n1", workers.Hello{})
+				h.other.getsNothing()
+				h.signal(h.nodes["n3"], "@agent@new", "run", 1, requestNow("new"))
+				h.other.operate(h.other.next(), "2") // what has come since does not wait
+				if answers {
+					h.holder.operate(h.item, "1")
+				} else {
+					pass(15 * time.Second)
+					h.other.operate(h.other.next(), "1")
+				}
+				h.endsWith("1", 0)
+				h.other.getsNothing()
+			})
+		})
+	}
+}

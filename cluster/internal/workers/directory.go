@@ -72,7 +72,7 @@ const tellPause = 200 * time.Millisecond
 func newDirectory(cfg *Config) *Directory {
 	return &Directory{
 		cfg: cfg, rosters: make(map[peer.NodeID]roster), witnessed: make(map[string]*witnessed),
-		attempts: make(map[history.AttemptToken]*witnessedAttempt), restart: restart{stored: cfg.EarlierHubs},
+		attempts: make(map[history.AttemptToken]*witnessedAttempt), restart: restart{started: time.Now(), stored: cfg.EarlierHubs},
 		untold: make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
 	}
 }

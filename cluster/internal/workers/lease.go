@@ -62,9 +62,13 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		item: it, ctx: ctx, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
 		began: time.Now(), patience: patience, done: done,
 	}
-	if le.since = le.began; it.activity != nil {
+	le.since = le.began
+	switch {
+	case it.activity != nil:
 		le.token = newAttemptToken(p.cfg.Self, it.activity.Attempt)
-	} else {
+	case it.Work.Kind == history.EntityWork:
+		le.token = newRunToken(p.cfg.Self, it)
+	default:
 		le.token = newToken(p.cfg.Self)
 	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {

@@ -22,6 +22,8 @@ const maxClaims = 8 * maxSlowRuns
 
 // restart is the grace after the start of this process. It is safe for concurrent use.
 type restart struct {
+	started time.Time
+
 	mu    sync.Mutex // guards until; it comes after all others
 	until time.Time  // zero before the first survey, because no result can be recorded before
 
@@ -82,7 +84,7 @@ func (p *Pool) StoreLastHubs() {
 	var hubs []history.TaskHub
 	p.mu.Lock()
 	for key := range p.byKey {
-		if key.Kind == history.ActivityWork {
+		if key.Kind != history.OrchestratorWork {
 			hubs = append(hubs, key.Hub)
 		}
 	}
@@ -106,6 +108,11 @@ func (d *Directory) storeHubs(hubs []history.TaskHub) {
 			hubs = append(hubs, t.Hub)
 		}
 	}
+	for _, w := range d.witnessed {
+		if time.Now().Before(w.until) {
+			hubs = append(hubs, w.Entity.Hub)
+		}
+	}
 	d.mu.Unlock()
 	slices.Sort(hubs)
 	if hubs = slices.Compact(hubs); slices.Equal(hubs, d.restart.stored) {
@@ -120,7 +127,7 @@ func (d *Directory) storeHubs(hubs []history.TaskHub) {
 // hubsOfSDKs returns the task hubs whose workers of the Durable Task protocol may get or have attempts.
 func (r roster) hubsOfSDKs() (hubs []history.TaskHub) {
 	for _, w := range r.Workers {
-		if w.Go == nil && (w.Filter == nil || len(w.Filter[history.ActivityWork]) > 0) {
+		if w.Go == nil && (w.Filter == nil || len(w.Filter[history.ActivityWork])+len(w.Filter[history.EntityWork]) > 0) {
 			hubs = append(hubs, w.Hub)
 		}
 	}

@@ -29,6 +29,9 @@ type surveyKey struct {
 // survey finds the entities that workers have from earlier leaders. A leader makes it before its first operation.
 type survey struct {
 	done chan struct{} // closed when all nodes have answered, or are given up
+	// graceUntil is set before that, if all nodes have restarted. claimed has the entities whose answer has come since.
+	graceUntil time.Time
+	claimed    sync.Map
 
 	mu    sync.Mutex // guards the fields below
 	nodes map[history.InstanceID][]peer.NodeID
@@ -62,11 +65,14 @@ func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *leade
 	nodes := s.nodes[req.Key.Instance]
 	delete(s.nodes, req.Key.Instance)
 	s.mu.Unlock()
-	if len(nodes) == 0 {
-		return r, ctx.Err()
-	}
 	fits := func(n int, digest uint64) bool { return n > 0 && n <= it.Operations && digest == digestOf(req, n) }
-	if answer := e.awaitHolders(ctx, nodes, it, e.pool.Grace(), fits); answer != nil {
+	var answer []byte
+	if len(nodes) > 0 {
+		answer = e.awaitHolders(ctx, nodes, it, e.pool.Grace(), fits)
+	} else {
+		answer = e.awaitClaim(ctx, s, it, req, fits)
+	}
+	if answer != nil {
 		r.answer, err = decodeAnswer(history.EntityWork, answer)
 		return r, err
 	}
@@ -97,6 +103,7 @@ func (e *Executor) surveyOf(key surveyKey) *survey {
 	e.waiters.Go(func() {
 		defer close(s.done)
 		var wg sync.WaitGroup
+		wg.Go(func() { s.graceUntil = e.restartGrace(key.Hub) })
 		for node := range e.cfg.Processes() {
 			wg.Go(func() {
 				held := insist(e.cfg.Ctx, e, node, key.Hub, e.cfg.OperationTimeout, 0, methodHeld, e.pool.handleHeld, key)

@@ -17,6 +17,7 @@ func TestWireNames(t *testing.T) {
 		"item key":         itemKey{},
 		"past":             past{},
 		"survey key":       surveyKey{},
+		"restart":          restartAnswer{},
 		"holding":          holding{},
 	}, nil)
 }

@@ -128,7 +128,10 @@ func (p *Pool) takeAsWitness(a Answer) bool {
 	d := p.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w := d.witnessed[a.Token]
+	w, known := d.witnessed[a.Token]
+	if !known {
+		w = d.claimedRun(a) // other nodes may be witnesses, so they must get the answer, too
+	}
 	if w == nil || w.Entity.Hub != a.From.Hub || a.Kind != history.EntityWork {
 		return false
 	}
@@ -140,7 +143,7 @@ func (p *Pool) takeAsWitness(a Answer) bool {
 			p.keep(w.Entity, w.Partition, holding{Operations: w.Operations, Digest: w.Digest}, m)
 		}
 	}
-	return true
+	return known
 }
 
 // tellWitnesses gives all nodes an answer that the node of its item has not taken. It reports whether one knew the run.

@@ -85,6 +85,7 @@ const (
 	methodHeld     = peer.Method("workers/held")
 	methodHolder   = peer.Method("workers/holder")
 	methodRefused  = peer.Method("workers/refused")
+	methodRestart  = peer.Method("workers/restart")
 	methodRenew    = peer.Method("workers/renew")
 )
 
@@ -116,6 +117,7 @@ func (p *Pool) Serve() {
 	handle(p.cfg, methodRefused, p.handleRefused)
 	handle(p.cfg, methodRenew, p.renew)
 	handle(p.cfg, methodPast, p.handlePast)
+	handle(p.cfg, methodRestart, p.handleRestart)
 	handle(p.cfg, methodHeld, p.handleHeld)
 	handle(p.cfg, methodHolder, p.handleHolder)
 }
