@@ -330,7 +330,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.listed(x.level), Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
-		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.gate.next, Unseen: x.unseenUpdates(),
+		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.gate.next, Unseen: x.unseenSoFar(),
 	}
 }
 

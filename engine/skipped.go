@@ -91,7 +91,13 @@ func (h *Handle) recordSkip(p *Promise, failure *history.Failure, patch string) 
 	one.Skipped = strings.TrimPrefix(patch, skipName(p))
 	one.Outstanding = !one.Update
 	s := &h.x.skips // earlier episodes keep the old slice
-	s.newest = append([]history.Untaken{one}, s.newest[:min(len(s.newest), history.MaxSkipped-1)]...)
+	s.newest = append([]history.Untaken{one}, s.newest...)
+	if last := len(s.newest) - 1; last == history.MaxSkipped {
+		if !s.newest[last].Update && !slices.ContainsFunc(s.newest[:last], func(u history.Untaken) bool { return !u.Update }) {
+			s.newest[last-1] = s.newest[last] // an event in the list keeps the run for a person
+		}
+		s.newest = s.newest[:last]
+	}
 	if u, ok := p.got.(*Update); ok {
 		h.reply(u, nil, failure)
 	}

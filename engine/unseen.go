@@ -13,6 +13,9 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 	if episode.Completion() != nil {
 		since, behindEnd = 0, x.eventsBehindEnd(arrived)
 	}
+	if end := episode.Completion(); end != nil && end.Status != history.ContinuedAsNew {
+		set = x.withManyEvents(set, len(behindEnd))
+	}
 	events, updates := x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since)
 	if startBytesOf(events, updates, behindEnd) == 0 {
 		return set
@@ -29,9 +32,45 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 	return set
 }
 
+// unseenSoFar returns what the server must know if it ends the run before the next episode.
+func (x *Execution) unseenSoFar() history.Unseen {
+	if x.ended {
+		return nil
+	}
+	return x.withManyEvents(x.unseenUpdates(), 0)
+}
+
+// withManyEvents adds the unseen events to a set, if they are more than an episode lists. The history has behind more
+// events, which the code has not reached.
+func (x *Execution) withManyEvents(set history.Unseen, behind int) history.Unseen {
+	of := &x.events
+	var settled []arrival
+	for _, p := range x.settled {
+		if p.queue != nil && p.queue.arrivals == of {
+			settled = append(settled, p.got)
+		}
+	}
+	if len(of.kept)+len(of.unread)+len(settled)+behind <= history.MaxUntaken {
+		return set
+	}
+	newest := of.total - 1 + behind
+	for _, list := range [][]arrival{of.kept, settled} {
+		for _, a := range list {
+			set.Add(false, newest-a.order())
+		}
+	}
+	for _, p := range of.unread {
+		set.Add(false, newest-p.got.order())
+	}
+	for newer := range behind {
+		set.Add(false, newer)
+	}
+	return set
+}
+
 // unseenUpdates returns the updates that the server refuses if it ends the run before the next episode.
 func (x *Execution) unseenUpdates() (set history.Unseen) {
-	if x.hasOldRules() || x.ended {
+	if x.hasOldRules() {
 		return nil
 	}
 	of := &x.updates.arrivals

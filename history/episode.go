@@ -87,7 +87,8 @@ type Episode struct {
 	NextLocal *NextLocal
 	// Unseen are the recorded events and updates that the code has not seen: those of this episode, and at the end
 	// all. They are left out if none of them can move on to the next run. Except under old rules, an episode before the
-	// end also has the unseen updates of earlier ones; see [MaxUnseenUpdates].
+	// end also has the unseen updates of earlier ones; see [MaxUnseenUpdates]. If more than [MaxUntaken] events are
+	// unseen, each episode has all of them, unless it continues as new.
 	Unseen Unseen
 	// Backlog has the names with a large share of what Buffered counts, and then one entry without a name. It is empty
 	// while little waits.

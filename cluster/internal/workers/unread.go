@@ -58,6 +58,9 @@ func (r *raisedEvents) report(episode *history.Episode, hasRun bool) {
 	for _, n := range oldest {
 		list = append(list, r.all[n].Untaken)
 	}
+	if hasRun && count > history.MaxUntaken && (end == nil || end.Status != history.ContinuedAsNew) {
+		r.addUnseen(episode, numbers)
+	}
 	switch {
 	case end == nil: // Buffered would count toward a limit that spares awaited events, and workers do not name those
 		r.left = &history.LeftEvents{Count: count, Oldest: oldest}
@@ -69,9 +72,13 @@ func (r *raisedEvents) report(episode *history.Episode, hasRun bool) {
 		return
 	}
 	if hasRun && slices.ContainsFunc(numbers, func(n history.EventNumber) bool { return r.all[n].hasStart }) {
-		for _, n := range numbers {
-			episode.Unseen.Add(false, len(r.all)-1-int(n))
-		}
+		r.addUnseen(episode, numbers)
+	}
+}
+
+func (r *raisedEvents) addUnseen(episode *history.Episode, numbers []history.EventNumber) {
+	for _, n := range numbers {
+		episode.Unseen.Add(false, len(r.all)-1-int(n))
 	}
 }
 
