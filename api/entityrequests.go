@@ -90,7 +90,8 @@ type FailedSignalsRequest struct {
 type FailedSignalsPage struct {
 	Signals []history.FailedSignal
 	// Next is After of the next request; empty at the end. It is an ID, and may go on with a zero byte and a number: that of
-	// the next signal of this entity, or the time at which the run was created.
+	// the next signal of this entity, or the time at which the run was created. If the run has more unread events, a slash
+	// and the index of the next one follow.
 	Next history.InstanceID
 }
 

@@ -40,6 +40,7 @@ func KeepFailedSignals(s Store, a Address, failed []history.FailedSignal, first 
 	if first > 0 && of.first == of.next {
 		of.first, of.next, of.oldestOwn = first, first, failed[0].Time
 	}
+	inline := min(max(littleCarried/len(failed), 1), rows.UnsplitBytes) // so that all fit into one entry
 	for _, f := range failed {
 		f.Entity, f.InputBytes, f.Failure = a.ID, max(f.InputBytes, len(f.Input)), keptFailure(f.Failure)
 		if of.count++; of.next == 0 {
@@ -47,7 +48,7 @@ func KeepFailedSignals(s Store, a Address, failed []history.FailedSignal, first 
 			continue
 		}
 		value := encodeFailedSignal(f)
-		rows.Set(s, log.ownKey(a.ID, of.next), value)
+		rows.SetWithin(s, log.ownKey(a.ID, of.next), value, inline)
 		of.next++
 		log.resize(of, int64(len(value)))
 	}

@@ -43,6 +43,16 @@ func (r *Record) keepStarts(events []history.Event, t Turn) {
 	}
 }
 
+// eventsIn returns for each event of a set how many newer ones the history has, the newest first.
+func eventsIn(set history.Unseen) (all []int) {
+	for newer := range 4 * len(set) {
+		if set.Has(false, newer) {
+			all = append(all, newer)
+		}
+	}
+	return all
+}
+
 // unseenSearch must get all events of a history, the newest first.
 type unseenSearch struct {
 	set             history.Unseen
@@ -212,6 +222,8 @@ func ForNextRun(s Reader, a Address, r *Record, t Turn) ([]*InboxMessage, histor
 		p.ignored[history.EventName(ep.Untaken[0].Name)] = true
 	}
 	var stay []history.Untaken
+	var staying history.Unseen
+	newer := eventsIn(ep.Unseen)
 	moved := map[string]bool{}
 	for _, m := range unseen {
 		moves, err := p.add(s, m)
@@ -220,13 +232,20 @@ func ForNextRun(s Reader, a Address, r *Record, t Turn) ([]*InboxMessage, histor
 		}
 		if update, ok := m.Event.Body.(*history.UpdateRequested); ok {
 			moved[update.Request] = moves
-		} else if u, _ := history.UntakenOf(m.Event); !moves {
+			continue
+		}
+		if u, _ := history.UntakenOf(m.Event); !moves {
 			u.Bytes += int(m.Event.Omitted)
 			stay = append(stay, u)
+			staying.Add(false, newer[len(newer)-1])
 		}
+		newer = newer[:len(newer)-1]
 	}
 	if len(p.passed) > 0 {
 		ep.Buffered, ep.Untaken, ep.Unseen = len(stay), stay[:min(len(stay), history.MaxUntaken)], nil
+		if len(stay) > history.MaxUntaken {
+			ep.Unseen = staying
+		}
 		ep.Decided = slices.DeleteFunc(slices.Clone(ep.Decided), func(e history.Event) bool {
 			reply, ok := e.Body.(*history.UpdateCompleted)
 			return ok && moved[reply.Request]

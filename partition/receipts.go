@@ -18,7 +18,8 @@ import (
 type Receipt struct {
 	Sent time.Time // when the request was first sent
 	Answer
-	Sum []byte // the [EventSum] of an event with a message ID
+	Sum  []byte // the [EventSum] of an event with a message ID
+	lost int64  // how many repetitions a loss lets through; see undelivered.go
 }
 
 const (
@@ -41,9 +42,7 @@ func receiptName(a Address, request string) []byte {
 
 // SetReceipt stores the receipt for a request at the time now.
 func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
-	c := pack.NewRecord(72, pack.Count(4, len(r.Sum) > 0))
-	r.fields(c)
-	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), c.W.Bytes())
+	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), r.encode())
 }
 
 // DeleteReceipts deletes the receipts of a request in the days from since to until.
@@ -94,6 +93,12 @@ func ForgetReceipts(s Store, partition uint32, before time.Time) error {
 	return rows.DeleteAll(s, receiptsOfDay(partition, 0), receiptsOfDay(partition, dayOf(before)))
 }
 
+func (x *Receipt) encode() []byte {
+	c := pack.NewRecord(72, pack.Count(4, len(x.Sum) > 0, x.lost > 0))
+	x.fields(c)
+	return c.W.Bytes()
+}
+
 func decodeReceipt(value []byte) (*Receipt, error) {
 	r := &Receipt{}
 	c := pack.OpenRecord(value)
@@ -107,6 +112,7 @@ func (x *Receipt) fields(c *pack.Codec) {
 	pack.Text(c, &x.Execution)
 	c.Bool(&x.Started)
 	pack.Binary(c, &x.Sum)
+	pack.Number(c, &x.lost)
 }
 
 // parseReceiptKey returns the day of a receipt, and what [receiptName] has returned.

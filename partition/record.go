@@ -195,9 +195,8 @@ type Record struct {
 	// replaced; see ancestors.go.
 	Ancestors    []history.InstanceID
 	FirstCreated time.Time
-	// restartedFrom and unreadSums tell which message IDs count no more; see undelivered.go.
-	restartedFrom time.Time
-	unreadSums    []byte
+	// unreadEvents are the events in the history that the code has not seen, if they are too many for Untaken.
+	unreadEvents history.Unseen
 	// RanksOvertaken is set after a continue-as-new if all code that can replay the history knows [history.Note].Overtaken.
 	RanksOvertaken bool
 
@@ -225,7 +224,7 @@ func (r *Record) Encode() []byte {
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
 			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0,
 			r.Chosen, len(r.Input) > 0, r.ParentRun != 0,
-			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), !r.restartedFrom.IsZero(), len(r.unreadSums) > 0, r.RanksOvertaken))
+			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), len(r.unreadEvents) > 0, r.RanksOvertaken))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -358,8 +357,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.keepsUnread)
 	pack.Texts(c, &r.Ancestors)
 	c.Time(&r.FirstCreated)
-	c.Time(&r.restartedFrom)
-	pack.Binary(c, &r.unreadSums)
+	pack.Binary(c, &r.unreadEvents)
 	c.Bool(&r.RanksOvertaken)
 }
 

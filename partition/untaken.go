@@ -81,7 +81,10 @@ func (r *Record) noteUntaken(t Turn) {
 		r.unlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
-	r.Backlog = ep.Backlog
+	r.Backlog, r.unreadEvents = ep.Backlog, nil
+	if len(t.Secret) > 0 && len(ep.Unseen) > 0 && ep.Buffered+ep.Unread > history.MaxUntaken { // the secret comes with format level 8
+		r.unreadEvents = ep.Unseen
+	}
 }
 
 // addUnseen adds the events in the history that the code would have reported if it had seen its end.
@@ -90,17 +93,27 @@ func (r *Record) addUnseen(t Turn) {
 	slices.SortStableFunc(all, func(a, b history.Untaken) int { return a.Arrived.Compare(b.Arrived) })
 	r.Untaken, r.Buffered = all[:min(len(all), history.MaxUntaken)], r.Buffered+int64(r.Unread)
 	r.Unread, r.OldestUnread = 0, nil
+	var set history.Unseen
+	added := 0
 	for _, m := range t.Messages {
 		if u, ok := history.UntakenOf(m.Event); ok && !u.Update {
 			r.AddUntaken(u)
+			set.Add(false, added)
+			added++
 		}
+	}
+	for _, newer := range eventsIn(r.unreadEvents) {
+		set.Add(false, newer+added)
+	}
+	if r.Buffered > history.MaxUntaken && len(t.Secret) > 0 {
+		r.unreadEvents = set
 	}
 }
 
 // recallUntaken notes the events that the code has left in the history of a rewind or a fork, for the status and for an
 // end before its next turn.
 func (r *Record) recallUntaken(rows [][]history.Event) error {
-	r.Unread, r.OldestUnread = 0, nil
+	r.Unread, r.OldestUnread, r.unreadEvents = 0, nil, nil
 	var lastTurn history.Event
 	for _, events := range rows {
 		if !isSteering(events) {
@@ -168,17 +181,20 @@ func (r *Record) reserveUntaken(bytes int) bool {
 	return r.BufferedBytes <= maxUntakenBytes
 }
 
-// KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end.
-func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
+// KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end, and reports whether there
+// was room for it.
+func KeepLateEvent(s Store, a Address, r *Record, e history.Event) (bool, error) {
 	u, _ := history.UntakenOf(e)
-	r.AddUntaken(u)
-	if r.reserveUntaken(u.Bytes + len(e.Extra)) {
-		key := keptKey(rows.KeptPrefix(a, untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
-		if err := keep(s, r, key, kept{Outcome: history.EncodeEvents([]history.Event{e})}, briefCarried); err != nil {
-			return err
-		}
+	next := *r
+	if next.AddUntaken(u); !next.reserveUntaken(u.Bytes + len(e.Extra)) {
+		return false, nil
 	}
-	return writeRecord(s, a, r)
+	*r = next
+	key := keptKey(rows.KeptPrefix(a, untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
+	if err := keep(s, r, key, kept{Outcome: history.EncodeEvents([]history.Event{e})}, briefCarried); err != nil {
+		return false, err
+	}
+	return true, writeRecord(s, a, r)
 }
 
 // readUntaken returns the events that are kept for a rewind, and the number of their rows.

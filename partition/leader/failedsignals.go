@@ -126,12 +126,16 @@ func (r *purgeCommand) purgeWithoutRecord(l *loop, q *request, in *loadedInstanc
 	if err != nil {
 		return err
 	}
-	if (*PurgeRequest)(r).IsChild(nil) {
+	past, err := partition.ReadPast(&l.state, l.cfg.secret(), in.addr, nil)
+	if err != nil {
+		return err
+	}
+	if past.Run == nil { // otherwise the last run with the ID was no child of this parent
 		kept, err := l.failedSignals.purge(in)
 		if err == nil && in.entity != nil {
 			err = partition.PurgeReplies(&l.state, in.addr)
 		}
-		if found = found || kept; err != nil {
+		if found = found || kept && r.Parent == ""; err != nil {
 			return err
 		}
 	}

@@ -49,8 +49,10 @@ func (dl *delivery) deliverOrKeep(in *loadedInstance, sent *partition.OutboxMess
 	if status := in.record.Status; status != history.Failed {
 		return dl.deliverOrDrop(in, sent, m)
 	}
-	if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
+	if kept, err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
 		return err
+	} else if !kept {
+		return dl.deliverOrDrop(in, sent, m)
 	}
 	dl.stats.UntakenEvents++
 	dl.discardRecorded(m)
@@ -101,7 +103,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 	if err != nil {
 		return fmt.Errorf("start the next run of %s: %w", in.addr, err)
 	}
-	start, tracks := newMessage(dl.now, started), in.record.TracksMessages()
+	start, tracks, before := newMessage(dl.now, started), in.record.TracksMessages(), in.record.StartedAs()
 	started.ReplacesEnded, start.passed = true, true
 	if err := dl.deliverStart(in, started, start, idUse{run: in.record, note: new(history.Note)}); err != nil {
 		return err
@@ -120,6 +122,7 @@ func (dl *delivery) passToNextRun(in *loadedInstance, passed []*partition.InboxM
 		if update {
 			err = dl.passUpdate(in, m, partition.Answer{Execution: started.ExecutionID, Started: i == 0})
 		} else {
+			partition.NoteMove(&dl.state, dl.cfg.secret(), in.addr, m.Event.Body.(*history.EventRaised), before, started.ExecutionID, dl.now.Add(maxAheadOfClock))
 			err = dl.deliverOrKeep(in, &partition.OutboxMessage{KeepDropped: tracks}, m)
 		}
 		if err != nil {

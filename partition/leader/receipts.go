@@ -35,8 +35,8 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	}
 	// A copy of an update with the same time is its first caller, who asks for the reply. One from an outbox is an old
 	// row, which its relay sends again after a crash or a restore.
-	if receipt != nil && (update == nil && q.identity.Direct || sent.After(receipt.Sent)) && partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, since, until) {
-		receipt = nil
+	if receipt != nil && (update == nil && q.identity.Direct || sent.After(receipt.Sent)) {
+		receipt, err = q.unlessLost(l, in, receipt, since, until)
 	}
 	if receipt != nil && q.retriesRun(in.record, receipt) {
 		partition.DeleteReceipts(&l.state, in.addr, q.identity.ID, since, until)
@@ -89,6 +89,31 @@ func (q *request) freeRefused(l *loop, in *loadedInstance, receipt *partition.Re
 	return partition.ReadReceipt(&l.state, in.addr, q.identity.ID, q.identity.Sent, since, until)
 }
 
+// unlessLost returns the receipt, or takes it back if the open run lacks the message.
+func (q *request) unlessLost(l *loop, in *loadedInstance, receipt *partition.Receipt, since, until time.Time) (*partition.Receipt, error) {
+	sum := receipt.Sum
+	if sum == nil { // of an update, or from an older release
+		sum = l.answers.sumOf(q)
+	}
+	if lost, err := partition.TakeBackReceipt(&l.state, in.addr, in.record, q.identity.ID, receipt, sum, since, until); lost || err != nil {
+		return nil, err
+	}
+	return receipt, nil
+}
+
+// sumOf returns what stands for the event or the update of a request with a message ID; nil: it has none.
+func (an *answers) sumOf(q *request) []byte {
+	if secret := an.cfg.secret(); len(secret) > 0 && history.IsMessageRequest(q.identity.ID) {
+		switch r := q.command.(type) {
+		case *raiseCommand:
+			return partition.EventSum(secret, an.addressOf(q), r.Name, r.Data)
+		case *updateCommand:
+			return []byte(q.identity.ID)
+		}
+	}
+	return nil
+}
+
 // retriesRun reports whether a later start with a message ID is to replace the run of its receipt, which has not completed.
 func (q *request) retriesRun(r *partition.Record, receipt *partition.Receipt) bool {
 	start, ok := q.command.(*startCommand)
@@ -116,8 +141,8 @@ func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.
 func (an *answers) remember(q *request, answer partition.Answer) {
 	if q.identity.Receipt {
 		receipt := partition.Receipt{Sent: q.identity.Sent, Answer: answer}
-		if r, ok := q.command.(*raiseCommand); ok && history.IsMessageRequest(q.identity.ID) && len(an.cfg.secret()) > 0 {
-			receipt.Sum = partition.EventSum(an.cfg.secret(), an.addressOf(q), answer.Execution, r.Name, r.Data)
+		if _, ok := q.command.(*raiseCommand); ok { // a repetition may have other bytes
+			receipt.Sum = an.sumOf(q)
 		}
 		partition.SetReceipt(&an.state, an.addressOf(q), q.identity.ID, an.now, receipt)
 		return

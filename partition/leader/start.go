@@ -60,6 +60,12 @@ func (r *startCommand) do(l *loop, q *request, in *loadedInstance) error {
 		l.answer(q, StartAnswer{}, ErrNotFound) // not remembered: the schedule may allow a later copy of the request
 		return nil
 	}
+	if refusal, err := l.instances.refuseReplacement(in); err != nil {
+		return err
+	} else if refusal != nil {
+		q.done <- outcome{err: refusal}
+		return nil
+	}
 	if r.Refusal != nil {
 		q.done <- outcome{err: r.Refusal}
 		return nil

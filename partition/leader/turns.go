@@ -83,6 +83,9 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	in.extraTurn, t.LostUntil = false, ep.lostUntil(in.record, t)
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
 	t.Payloads = &in.payloads
+	if err := ep.instances.keepSkipped(in, t); err != nil {
+		return fx, err
+	}
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
 	if err != nil {
 		return fx, err

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -21,12 +22,14 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (F
 		return FailedSignalsPage{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	id, text, within := strings.Cut(string(req.After), "\x00")
+	text, item, _ := strings.Cut(text, "/")
 	number, err := strconv.ParseUint(text, 10, 64)
-	if within && err != nil {
+	index, indexErr := strconv.ParseUint(cmp.Or(item, "0"), 10, 31)
+	if within && err != nil || indexErr != nil {
 		return FailedSignalsPage{}, fmt.Errorf("%w: the token is not one of this list", ErrInvalid)
 	}
 	req.Partition, req.After = l.loop.cfg.Partition, history.InstanceID(id)
-	p := unhandledPage{req: req, number: number}
+	p := unhandledPage{req: req, number: number, index: int(index)}
 	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
 		if req.Unread {
 			return p.readUnread(s)
@@ -41,6 +44,7 @@ type unhandledPage struct {
 	FailedSignalsPage
 	req    FailedSignalsRequest
 	number uint64 // from behind the ID in req.After; 0: none
+	index  int    // from behind that number; 0: none
 	bytes  int
 }
 
@@ -90,27 +94,52 @@ func (p *unhandledPage) readFailed(s partition.Reader) error {
 	})
 }
 
-func (p *unhandledPage) readUnread(s partition.Reader) error {
-	add := func(a partition.Address, rec *partition.Record) (bool, error) {
-		if p.isFull() {
-			return false, nil
+// The events of one run are found by reading its whole history. So a page takes many of them, and ends after a few
+// large histories.
+const (
+	unreadPerRun      = 2000
+	unreadBytesPerRun = history.MaxPayloadBytes
+	searchedPerPage   = 64 << 20
+)
+
+// addUnread adds the events of a run from an index on.
+func (p *unhandledPage) addUnread(s partition.Reader, a partition.Address, rec *partition.Record, from int) error {
+	if rec == nil || !rec.HasUnread() {
+		return nil
+	}
+	x, err := partition.ReadReceived(s, a, rec)
+	for i := from; err == nil && i < x.Len(); i++ {
+		var u history.Unhandled
+		if u, err = x.Item(i); i > from && (i-from == unreadPerRun || p.bytes+len(u.Input) > unreadBytesPerRun) {
+			p.endAt(a.ID, uint64(rec.Created.UnixNano()))
+			p.Next += history.InstanceID("/" + strconv.Itoa(i))
+			break
 		}
-		all, err := partition.ReadUnread(s, a, rec, history.MaxPayloadBytes)
-		for _, u := range all {
-			if p.bytes+len(u.Input) > maxPageBytes+history.MaxPayloadBytes {
-				u.Input = nil
-			}
+		if err == nil {
 			p.add(u)
 		}
-		return true, err
 	}
-	if p.req.Exact {
-		a := partition.NewAddress(p.req.Partition, p.req.Hub, p.req.Prefix)
+	return err
+}
+
+func (p *unhandledPage) readUnread(s partition.Reader) error {
+	if p.req.Exact || p.index > 0 {
+		a := partition.NewAddress(p.req.Partition, p.req.Hub, cmp.Or(p.req.After, p.req.Prefix))
 		rec, err := partition.ReadRecord(s, a)
-		if rec != nil {
-			_, err = add(a, rec)
+		if rec != nil && (p.index == 0 || uint64(rec.Created.UnixNano()) == p.number) {
+			err = p.addUnread(s, a, rec, p.index)
 		}
-		return err
+		if err != nil || p.req.Exact || p.Next != "" {
+			return err
+		}
+	}
+	searched := int64(0)
+	add := func(a partition.Address, rec *partition.Record) (bool, error) {
+		if p.isFull() || p.Next != "" || searched >= searchedPerPage {
+			return false, nil
+		}
+		searched += rec.Bytes
+		return true, p.addUnread(s, a, rec, 0)
 	}
 	search := partition.Search{
 		Partition: p.req.Partition, Hub: p.req.Hub, Filter: history.Filter{WaitsFor: history.WaitsForUnread.String(), IDPrefix: p.req.Prefix}, MaxRows: maxPageReads,
@@ -118,8 +147,12 @@ func (p *unhandledPage) readUnread(s partition.Reader) error {
 	if p.req.After != "" {
 		search.After = history.ListPosition{Created: time.Unix(0, int64(p.number)).UTC(), ID: p.req.After}
 	}
+	if p.index > 0 && p.isFull() {
+		p.endAt(p.req.After, p.number)
+		return nil
+	}
 	next, err := search.Find(s, add)
-	if next.ID != "" {
+	if next.ID != "" && p.Next == "" {
 		p.endAt(next.ID, uint64(next.Created.UnixNano()))
 	}
 	return err
@@ -133,25 +166,54 @@ func (is *instances) keepUnread(in *loadedInstance) error {
 	return partition.KeepUnread(&is.state, in.addr, in.record)
 }
 
-// movedUnreadBytes is how much data a replacement moves besides that of the listed events. It must fit into one entry.
-const movedUnreadBytes = 8 << 20
+// refuseReplacement returns an error for the caller if the replacement of a run could not keep its unread events.
+func (is *instances) refuseReplacement(in *loadedInstance) (refusal, _ error) {
+	if in.record == nil || !in.record.HasUnread() || !is.keepsUnhandled() {
+		return nil, nil
+	}
+	x, err := partition.ReadReceived(&is.state, in.addr, in.record)
+	if err != nil || x.FitsEntry() {
+		return nil, err
+	}
+	return fmt.Errorf("%w: the run has more unread events than a replacement can keep; rewind it, or dismiss them first", ErrInvalid), nil
+}
 
-// inherit is called before the rows of a replaced run are deleted. Its unread events become dropped events of the ID.
+// inherit is called before the rows of a replaced run are deleted.
 func (is *instances) inherit(in *loadedInstance) error {
 	if !is.keepsUnhandled() {
 		return nil
 	}
 	in.record.InheritDescendants(in.replaced)
-	unread, err := partition.ReadUnread(&is.state, in.addr, in.replaced, movedUnreadBytes)
-	if secret := is.cfg.secret(); err == nil && len(secret) > 0 {
-		err = in.record.InheritUndelivered(&is.state, secret, in.addr, in.replaced, unread)
+	restarted := len(in.record.Restarts) > 0
+	if !restarted && !in.replaced.HasUnread() {
+		return nil
 	}
-	if err != nil || len(unread) == 0 {
+	x, err := partition.ReadReceived(&is.state, in.addr, in.replaced)
+	if secret := is.cfg.secret(); err == nil && len(secret) > 0 {
+		err = x.NoteLosses(&is.state, secret, restarted, is.now.Add(maxAheadOfClock))
+	}
+	if err != nil {
 		return err
 	}
-	for i := range unread {
-		unread[i].Time = is.now
-		unread[i].Failure.Message += ", and a new run has replaced it"
+	return is.dropUnhandled(in, x, "a new run has replaced it")
+}
+
+// keepSkipped is called before a turn is recorded, which may delete the history with the skipped events.
+func (is *instances) keepSkipped(in *loadedInstance, t partition.Turn) error {
+	if end := t.Episode.Completion(); len(t.Episode.Skipped) == 0 || end == nil || end.Status != history.ContinuedAsNew || !is.keepsUnhandled() {
+		return nil
 	}
-	return is.delivery.failedSignals.keep(in, unread...)
+	x, err := partition.ReadSkipped(&is.state, in.addr, in.record, t)
+	if err != nil {
+		return err
+	}
+	return is.dropUnhandled(in, x, "the run has continued as new")
+}
+
+func (is *instances) dropUnhandled(in *loadedInstance, x *partition.Received, how string) error {
+	all, err := x.Dropped(is.now, how)
+	if len(all) == 0 {
+		return err
+	}
+	return is.delivery.failedSignals.keep(in, all...)
 }

@@ -257,6 +257,7 @@ func (o *order) countDropped(e *evidence) error {
 		case f.Entity != e.root:
 		case strings.HasSuffix(f.Failure.Message, "a new run has replaced it"):
 			e.moved++
+		case f.InputBytes == 0 && strings.HasPrefix(f.Failure.Message, "the code has skipped it"): // a blank one is no sending
 		default:
 			e.dropped++
 		}
