@@ -245,15 +245,22 @@ func (t *table) count(s subject, delta int32) {
 
 // change is [table.change], and passes the change on.
 func (w *Warden) change(s subject, edit func(r *record, now time.Time) bool) bool {
+	if s.Kind != activityKind {
+		changed := w.table.change(s, edit)
+		if changed {
+			w.reviewTurns() // one death may change thousands, so that saves and tells them together
+		}
+		return changed
+	}
+	// The next attempt may end the process. So no leader returns before the file has the change, even if another one
+	// has just made it.
+	w.changing.Lock()
+	defer w.changing.Unlock()
 	changed := w.table.change(s, edit)
-	switch {
-	case !changed:
-	case s.Kind == activityKind:
-		w.saveActivities() // now, because the next attempt may end the process
+	if changed {
+		w.saveActivities()
 		w.tellNews()
 		w.wakeLeadersLater()
-	default:
-		w.reviewTurns() // one death may change thousands, so that saves and tells them together
 	}
 	return changed
 }

@@ -78,6 +78,7 @@ type Warden struct {
 	notes notes
 	// uncounted are the deaths that the previous process has left for [Warden.Introduce].
 	uncounted []note
+	changing  sync.Mutex // held from a change of an activity until it is saved
 	saving    sync.Mutex // held while a file of the table is written
 
 	news         chan struct{} // capacity 1: the others must hear of something
