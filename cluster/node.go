@@ -396,12 +396,12 @@ func (n *Node) connect() {
 	n.hosts = n.newHosts()
 	n.workerSpans = gateway.NewSpans(n.hosts.Gateway, n.hosts.Directory.Workers)
 	n.hosts.Dispatcher, n.hosts.Runner = activities.New(activities.Config{
-		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
+		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router, Memory: n.memory,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Release: n.hosts.ReleaseName(nil, n.self), Stalls: n.hosts.GoCode.Stalls,
 		Own: jobs.Activities(), Yielded: n.code.HasYielded, HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.WorkerStopGrace(),
-		WorkerCapacity: n.hosts.Directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.hosts.Pool.TakeActivity), HasWorkers: n.hosts.Directory.AnyAt, HadWorkers: n.hosts.Directory.AnyListed,
+		WorkerCapacity: n.hosts.Directory.Capacity, TakeByWorker: n.hosts.Pool.TakeActivity, HasWorkers: n.hosts.Directory.AnyAt, HadWorkers: n.hosts.Directory.AnyListed,
 		TimeLeftOnWorkers: n.hosts.Pool.TimeLeft, HasWitnesses: n.hosts.Pool.HasWitnesses(), Witnessed: n.hosts.Directory.Witnessed, AfterRestart: n.hosts.Pool.AfterRestart,
 		Gateway: n.hosts.Gateway, GoWorkers: n.hosts.GoWorkersToIndex, Nearness: n.hosts.Nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		HadOtherSDKs: n.hosts.Directory.AnyOfOtherSDKs, SilentWorker: n.hosts.Pool.LastSilence,

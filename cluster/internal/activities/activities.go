@@ -75,7 +75,8 @@ type Config struct {
 	Nearness func(peer.NodeID) nearby.Nearness
 	// PartitionOf returns the partition of an instance. It is needed with Gateway.
 	PartitionOf func(history.Slot) uint32
-	// WatchAttempt is called when a Go worker gets an attempt. It returns what to call at its end. Both may be nil.
+	// WatchAttempt is called when an attempt begins here or on a worker of this node. It returns what to call at its
+	// end. Both may be nil.
 	WatchAttempt func(*leader.ActivityTask) func(result leader.ActivityResult, returned <-chan struct{})
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when
 	// those of users fill all nodes.

@@ -30,7 +30,7 @@ func TestClaimsOfATaskHubLeaveRoomForOthers(t *testing.T) {
 	var last *attempt
 	for range maxLentResults {
 		last = &attempt{task: taskOf("a"), claimed: time.Now(), limits: [2]*allowance{{}, {}}}
-		w.ended(last, leader.ActivityResult{}, false)
+		w.ended(last, leader.ActivityResult{}, nil)
 	}
 	if w.lent.full() {
 		t.Error("the results of claimed attempts fill the node")

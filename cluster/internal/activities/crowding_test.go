@@ -62,7 +62,7 @@ func (n *crowdedNode) fill(name string, inputBytes int) (taken int) {
 
 func (n *crowdedNode) endAll(resultBytes int) {
 	for _, a := range n.attempts {
-		n.ended(a, leader.ActivityResult{Result: make(history.Payload, resultBytes)}, false)
+		n.ended(a, leader.ActivityResult{Result: make(history.Payload, resultBytes)}, nil)
 	}
 }
 

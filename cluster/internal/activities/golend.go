@@ -41,9 +41,6 @@ func (w *Runner) lendInGo(from peer.NodeID, p *workPartition, task leader.Activi
 // beginInGo adds an attempt that a Go worker has, and that counts in its limits already. Call with mu held.
 func (w *Runner) beginInGo(p *workPartition, a *attempt, lease *gateway.Lease) {
 	a.lease = lease
-	if w.cfg.WatchAttempt != nil {
-		a.watched = w.cfg.WatchAttempt(&a.task)
-	}
 	w.lent.running++
 	w.lent.byUser[userOf(&a.task)]++
 	w.begin(p, a)
@@ -55,14 +52,10 @@ func (w *Runner) goHooks(a *attempt) gateway.Hooks {
 		Beat: func(progress history.Payload) { w.beat(a, progress) },
 		Ended: func(result leader.ActivityResult, returned <-chan struct{}) {
 			w.mu.Lock()
-			watched := a.watched
 			if result.Lost && result.Progress == nil {
 				result.Progress = a.heart.progress
 			}
 			w.mu.Unlock()
-			if watched != nil {
-				watched(result, returned)
-			}
 			if returned == nil {
 				w.finish(a, result, nil)
 			} else {

@@ -93,7 +93,7 @@ func (l *remoteLeader) end(partition uint32, bytes int) {
 	w.attempts[a.task.Attempt] = a
 	w.running++
 	w.mu.Unlock()
-	w.ended(a, leader.ActivityResult{Result: make(history.Payload, bytes)}, false)
+	w.ended(a, leader.ActivityResult{Result: make(history.Payload, bytes)}, nil)
 }
 
 // gets returns the new messages. counts are their numbers of results, in rising order.

@@ -56,7 +56,7 @@ func TestResultsDoNotWaitForEachOtherOnTheNodeOfTheLeader(t *testing.T) {
 	_, w := New(Config{Self: "a", Ctx: t.Context(), Leaders: stalledLeaders{here: stalled}})
 	p := w.see(1, 4, "a")
 	for i := range int32(2 * resultMessages) {
-		w.ended(&attempt{task: leader.ActivityTask{Attempt: attemptOf(i, 4)}, limits: [2]*allowance{{}, {}}}, leader.ActivityResult{}, false)
+		w.ended(&attempt{task: leader.ActivityTask{Attempt: attemptOf(i, 4)}, limits: [2]*allowance{{}, {}}}, leader.ActivityResult{}, nil)
 	}
 	if len(p.waiting) > 0 {
 		t.Errorf("%d results wait until the leader has committed earlier ones", len(p.waiting))

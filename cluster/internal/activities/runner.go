@@ -178,6 +178,9 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 // begin adds an attempt. The caller starts it, and calls finish at its end. Call with mu held.
 func (w *Runner) begin(p *workPartition, a *attempt) {
 	a.began = time.Now()
+	if w.cfg.WatchAttempt != nil {
+		a.watched = w.cfg.WatchAttempt(&a.task)
+	}
 	w.memory.begin(&a.charge, &a.task)
 	a.task.Input, a.task.Progress = nil, nil
 	w.attempts[a.task.Attempt] = a
@@ -191,7 +194,7 @@ func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-cha
 	if !result.Lost && w.cfg.Ctx.Err() == nil && w.cfg.Measure != nil { // the end of the node may have cut it short
 		w.cfg.Measure(a.task.Attempt.Hub, a.task.Name, result)
 	}
-	w.ended(a, result, returned != nil)
+	w.ended(a, result, returned)
 	if returned != nil {
 		w.awaitReturn(a, returned)
 	}
@@ -224,9 +227,13 @@ func (w *Runner) see(partition uint32, epoch uint64, from peer.NodeID) *workPart
 	return p
 }
 
-// ended takes the result of an attempt. overdue says that its function still runs.
-func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
+// ended takes the result of an attempt. returned is not nil if its function still runs.
+func (w *Runner) ended(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
+	overdue := returned != nil
 	w.mu.Lock()
+	if a.watched != nil {
+		a.watched(result, returned)
+	}
 	if a.giveUp != nil {
 		a.giveUp(nil)
 	}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/reprise-run/reprise/cluster/internal/activities"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
@@ -238,8 +236,9 @@ type watched struct {
 	ended        chan struct{}
 }
 
-// begin notes that an attempt begins on this node. It returns what to call at its end; nil if that is of no interest.
-func (w *Warden) begin(task *leader.ActivityTask) func(_ leader.ActivityResult, returned <-chan struct{}) {
+// WatchAttempt notes that an attempt begins on this node or its workers. It returns what to call at its end; nil if
+// that is of no interest.
+func (w *Warden) WatchAttempt(task *leader.ActivityTask) func(_ leader.ActivityResult, returned <-chan struct{}) {
 	if task.Suspicion == 0 && !atMostOnce(task.Options) {
 		return nil
 	}
@@ -386,49 +385,5 @@ func (w *Warden) runTrial(t trial) {
 			w.tellNews()
 			return
 		}
-	}
-}
-
-// Watch returns code that tells the warden of its attempts.
-func (w *Warden) Watch(code activities.Code) activities.Code { return watchedCode{code, w} }
-
-type watchedCode struct {
-	activities.Code
-	warden *Warden
-}
-
-// Start implements [activities.Code].
-func (c watchedCode) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
-	c.Code.Start(ctx, task, beat, both(c.warden.begin(&task), ended))
-}
-
-// takeFunc is [activities.Config].TakeByWorker.
-type takeFunc = func(leader.ActivityTask, func(leader.ActivityResult, <-chan struct{})) (cancel func())
-
-// WatchWorkers is like [Warden.Watch], for the attempts of workers.
-func (w *Warden) WatchWorkers(take takeFunc) takeFunc {
-	return func(task leader.ActivityTask, done func(leader.ActivityResult, <-chan struct{})) func() {
-		end := w.begin(&task)
-		cancel := take(task, both(end, done))
-		if cancel == nil && end != nil {
-			end(leader.ActivityResult{}, nil)
-		}
-		return cancel
-	}
-}
-
-// WatchAttempt implements [activities.Config].WatchAttempt.
-func (w *Warden) WatchAttempt(task *leader.ActivityTask) func(leader.ActivityResult, <-chan struct{}) {
-	return w.begin(task)
-}
-
-// both returns a function that calls two others. The first may be nil.
-func both(first, second func(leader.ActivityResult, <-chan struct{})) func(leader.ActivityResult, <-chan struct{}) {
-	if first == nil {
-		return second
-	}
-	return func(result leader.ActivityResult, returned <-chan struct{}) {
-		first(result, returned)
-		second(result, returned)
 	}
 }
