@@ -40,7 +40,7 @@ func (n *Node) follow(ctx context.Context) {
 			n.log.Debug("not settled in a cluster yet", "error", err)
 		}
 		n.hosts.Dispatcher.Nudge()
-		n.hosts.Dispatcher.StoreSightings()
+		n.hosts.Dispatcher.Whereabouts.StoreSightings()
 		n.hosts.Directory.StoreHubs()
 		if s := idle.Of(ctx); s != nil && n.hosts.Directory.Any() {
 			s.Stir() // workers change things without a write

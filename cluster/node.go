@@ -412,7 +412,7 @@ func (n *Node) connect() {
 		EarlierHubs: n.hosts.GoIndex.Hubs(), EarlierSDKHubs: n.hosts.GoIndex.HubsWithSDKs(),
 	})
 	n.warden.Dispatcher, n.hosts.Calls.Dispatcher = n.hosts.Calls, n.hosts.Dispatcher
-	n.hosts.Dispatcher.Expect(n.data.Record().GoWorkers)
+	n.hosts.Dispatcher.Whereabouts.Expect(n.data.Record().GoWorkers)
 	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
 	n.permits = route.NewPermits(n.relay, n.router)
 	n.held = backups.NewHeld()

@@ -69,7 +69,7 @@ type Config struct {
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.
 	Gateway   *gateway.Gateway
 	GoWorkers func() []history.Worker
-	// StoreSightings, which may be nil, durably replaces the workers that the next process gets for [Dispatcher.Expect].
+	// StoreSightings, which may be nil, durably replaces the workers that the next process gets for [Whereabouts.Expect].
 	StoreSightings func([]local.Sighting) error
 	// Nearness says how near a node with Go workers is. Nil: all are far.
 	Nearness func(peer.NodeID) nearby.Nearness
@@ -167,7 +167,7 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodResults, d.handleResults)
 	r.Handle(methodHeartbeats, d.handleHeartbeats)
 	r.Handle(methodWrites, d.handleWrites)
-	r.Handle(methodTraces, d.handleTraces)
+	r.Handle(methodTraces, d.Functions.handleTraces)
 	r.Handle(methodRoom, d.handleRoom)
 }
 

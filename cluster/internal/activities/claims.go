@@ -131,7 +131,7 @@ func (a *attempt) giveSharesUp() {
 // goWorkersIn reports whether Go workers may run attempts in a scope, and whether one of them is missing.
 // Then its attempts count at no node.
 func (d *Dispatcher) goWorkersIn(scope string) (some, missing bool) {
-	workers := slices.DeleteFunc(d.Sightings(), func(s local.Sighting) bool { return !isScopeOf(scope, s.Hub) })
+	workers := slices.DeleteFunc(d.Whereabouts.Sightings(), func(s local.Sighting) bool { return !isScopeOf(scope, s.Hub) })
 	return len(workers) > 0, len(missingIn(workers, d.cfg.Peers.Processes())) > 0
 }
 

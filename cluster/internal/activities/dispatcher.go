@@ -23,10 +23,11 @@ type Dispatcher struct {
 	indexing sync.Mutex // held while inGo is replaced
 	inGo     atomic.Pointer[goIndex]
 
-	whereabouts whereabouts
-	restart     atomic.Pointer[restartGrace] // by the last survey
-	requests    atomic.Uint64                // the number of the last [runStamp]
-	turns       sync.Map                     // has a *leader.AttemptID for each open call of TurnRunsOn
+	Whereabouts Whereabouts
+	Functions   FunctionTracer
+
+	restart  atomic.Pointer[restartGrace] // by the last survey
+	requests atomic.Uint64                // the number of the last [runStamp]
 
 	mu           sync.Mutex // guards all below
 	targets      map[peer.NodeID]*target
@@ -77,6 +78,8 @@ func newDispatcher(cfg Config) *Dispatcher {
 		targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
 		searches: searches{all: make(map[leader.AttemptID]*search), wake: make(chan struct{}, 1)}, once: make(onceWindows),
 	}
+	d.Whereabouts = Whereabouts{cfg: &d.cfg, healthy: d.isHealthy, changed: d.searches.wake}
+	d.Functions = FunctionTracer{cfg: &d.cfg, dispatcher: d}
 	d.inGo.Store(&goIndex{})
 	return d
 }

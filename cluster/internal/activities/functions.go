@@ -24,15 +24,23 @@ type trace struct {
 	SilentFor time.Duration `msgpack:",omitempty"` // 0: no host is silent
 }
 
+// FunctionTracer finds out whether the function of an activity may still run anywhere in the cluster, although its
+// attempt is over. It is safe for concurrent use.
+type FunctionTracer struct {
+	cfg        *Config
+	dispatcher *Dispatcher
+	turns      sync.Map // has a *leader.AttemptID for each open call of TurnRunsOn
+}
+
 // TraceFunctions is for [leader.Config].TraceFunctions.
-func (d *Dispatcher) TraceFunctions(ids []leader.AttemptID, done func([]leader.FunctionTrace)) {
-	d.cfg.Tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(d.cfg.Ctx, functionsPatience)
+func (ft *FunctionTracer) TraceFunctions(ids []leader.AttemptID, done func([]leader.FunctionTrace)) {
+	ft.cfg.Tasks.Go(func() {
+		ctx, cancel := context.WithTimeout(ft.cfg.Ctx, functionsPatience)
 		defer cancel()
-		present := d.cfg.Peers.Processes()
-		traces := d.tracesHere(ids)
-		if d.cfg.SilentNode != nil {
-			left := d.cfg.SilentNode(present)
+		present := ft.cfg.Peers.Processes()
+		traces := ft.tracesHere(ids)
+		if ft.cfg.SilentNode != nil {
+			left := ft.cfg.SilentNode(present)
 			for i := range traces {
 				noteSilence(&traces[i], left)
 			}
@@ -40,12 +48,12 @@ func (d *Dispatcher) TraceFunctions(ids []leader.AttemptID, done func([]leader.F
 		var mu sync.Mutex
 		var wg sync.WaitGroup
 		for node := range present {
-			if node == d.cfg.Self {
+			if node == ft.cfg.Self {
 				continue
 			}
 			wg.Go(func() {
 				var there []trace
-				err := d.cfg.ask(ctx, node, methodTraces, ids, &there)
+				err := ft.cfg.ask(ctx, node, methodTraces, ids, &there)
 				now := time.Now()
 				mu.Lock()
 				defer mu.Unlock()
@@ -70,18 +78,18 @@ func noteSilence(t *leader.FunctionTrace, at time.Time) {
 }
 
 // TurnRunsOn is that of a [leader.Config].
-func (d *Dispatcher) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
+func (ft *FunctionTracer) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
 	id := &leader.AttemptID{Hub: ref.Hub, Instance: ref.ID, TaskID: history.NoID}
-	d.turns.Store(id, nil)
-	return func() { d.turns.Delete(id) }
+	ft.turns.Store(id, nil)
+	return func() { ft.turns.Delete(id) }
 }
 
-func (d *Dispatcher) handleTraces(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var ids []leader.AttemptID
 	if err := msgpack.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("decode activities: %w", err)
 	}
-	here, answer := d.tracesHere(ids), make([]trace, len(ids))
+	here, answer := ft.tracesHere(ids), make([]trace, len(ids))
 	now := time.Now()
 	for i, t := range here {
 		if answer[i].Runs = t.Runs; !t.Silent.IsZero() {
@@ -93,22 +101,22 @@ func (d *Dispatcher) handleTraces(_ context.Context, _ peer.NodeID, body []byte)
 
 // tracesHere returns what this node knows of functions, and of workers that have gone silent. It looks for the
 // functions first, because a silence is noted before its functions are forgotten.
-func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
-	runs, traces := d.withUntracked(ids, d.functionsHere(ids)), make([]leader.FunctionTrace, len(ids))
-	losses, missed := d.currentLosses(), d.whereabouts.lastMissed()
+func (ft *FunctionTracer) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
+	runs, traces := ft.withUntracked(ids, ft.functionsHere(ids)), make([]leader.FunctionTrace, len(ids))
+	losses, missed := ft.dispatcher.currentLosses(), ft.dispatcher.Whereabouts.lastMissed()
 	for i, id := range ids {
 		t, slot := &traces[i], history.SlotOf(id.Hub, id.Instance)
 		t.Runs, t.Silent = runs[i], missed[id.Hub]
-		if d.cfg.Gateway != nil {
-			noteSilence(t, d.cfg.Gateway.LastSilence(slot))
+		if ft.cfg.Gateway != nil {
+			noteSilence(t, ft.cfg.Gateway.LastSilence(slot))
 		}
-		if d.cfg.SilentWorker != nil {
-			noteSilence(t, d.cfg.SilentWorker(slot))
+		if ft.cfg.SilentWorker != nil {
+			noteSilence(t, ft.cfg.SilentWorker(slot))
 		}
-		if !losses.last.IsZero() && d.cfg.HadOtherSDKs != nil && d.cfg.HadOtherSDKs(id.Hub) {
+		if !losses.last.IsZero() && ft.cfg.HadOtherSDKs != nil && ft.cfg.HadOtherSDKs(id.Hub) {
 			noteSilence(t, losses.last) // they do not tell their next node what they still run
 		}
-		if d.cfg.EarlierSDKHubs[id.Hub] {
+		if ft.cfg.EarlierSDKHubs[id.Hub] {
 			noteSilence(t, losses.own)
 		}
 	}
@@ -117,7 +125,7 @@ func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
 
 // functionsHere says for each activity whether this node or one of its workers runs a function of it. An attempt that
 // this node has dispatched counts, too: it may be on its way.
-func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
+func (ft *FunctionTracer) functionsHere(ids []leader.AttemptID) []bool {
 	found := make(map[leader.AttemptID]bool, len(ids))
 	for _, id := range ids {
 		found[id] = false
@@ -130,9 +138,10 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 			}
 		}
 	}
-	for id := range d.turns.Range {
+	for id := range ft.turns.Range {
 		note(*id.(*leader.AttemptID))
 	}
+	d := ft.dispatcher
 	d.mu.Lock()
 	for id := range d.attempts {
 		note(id)
@@ -191,22 +200,22 @@ func (d *Dispatcher) currentLosses() nodeLosses {
 }
 
 // withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
-func (d *Dispatcher) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
-	losses := d.currentLosses()
+func (ft *FunctionTracer) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
+	losses := ft.dispatcher.currentLosses()
 	if time.Since(losses.own) < history.QueueGrace {
 		for i, id := range ids {
-			runs[i] = runs[i] || d.cfg.EarlierHubs[id.Hub]
+			runs[i] = runs[i] || ft.cfg.EarlierHubs[id.Hub]
 		}
 	}
 	if time.Since(losses.last) >= history.QueueGrace {
 		return runs
 	}
 	onNodes, onGoWorkers := time.Since(losses.lackingCode) < history.QueueGrace, make(map[history.TaskHub]bool)
-	for _, s := range d.Sightings() {
+	for _, s := range ft.dispatcher.Whereabouts.Sightings() {
 		onGoWorkers[s.Hub] = true
 	}
 	for i, id := range ids {
-		runs[i] = runs[i] || onNodes && id.TaskID == history.NoID || onGoWorkers[id.Hub] || d.cfg.HadWorkers != nil && d.cfg.HadWorkers(id.Hub)
+		runs[i] = runs[i] || onNodes && id.TaskID == history.NoID || onGoWorkers[id.Hub] || ft.cfg.HadWorkers != nil && ft.cfg.HadWorkers(id.Hub)
 	}
 	return runs
 }

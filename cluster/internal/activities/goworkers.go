@@ -58,7 +58,7 @@ func goWorkOf(u slots.User, options *history.TaskOptions) goWork {
 func (d *Dispatcher) GoWorkersChanged() {
 	d.indexing.Lock()
 	all := d.cfg.GoWorkers()
-	d.StoreSightings() // before a new worker gets an attempt
+	d.Whereabouts.StoreSightings() // before a new worker gets an attempt
 	unchanged := len(all) == 0 && len(d.inGo.Load().groups) == 0
 	d.inGo.Store(newGoIndex(d.cfg.Self, all, d.cfg.Nearness))
 	d.indexing.Unlock()

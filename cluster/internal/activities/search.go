@@ -188,7 +188,7 @@ func (d *Dispatcher) tellUnclaimed(r leader.ActivityResult) {
 // Go workers are missing.
 func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (
 	found map[leader.AttemptID]peer.NodeID, witnessed map[leader.AttemptID][]local.Witnessed, missing []history.TaskHub) {
-	workers := d.Sightings() // first, so that the answers have the claims of all of them
+	workers := d.Whereabouts.Sightings() // first, so that the answers have the claims of all of them
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -256,14 +256,14 @@ func (d *Dispatcher) adoptSurveyed(node peer.NodeID, answer surveyAnswer) {
 		found[id] = node
 	}
 	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Attempts), noted), false)
-	d.whereabouts.learn(answer.Gone)
+	d.Whereabouts.learn(answer.Gone)
 }
 
 // answerSurvey returns the answer to a survey.
 func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) surveyAnswer {
 	witnessed := w.cfg.witnessed(func(id leader.AttemptID) bool { return id.Partition == partition && id.Fence.Epoch < epoch })
 	ids, ok := w.survey(from, partition, epoch)
-	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.whereabouts.gone(), Witnessed: witnessed, Process: w.cfg.Process}
+	answer := surveyAnswer{Attempts: ids, Over: !ok, Lent: w.lentAmong(ids), Gone: w.dispatcher.Whereabouts.gone(), Witnessed: witnessed, Process: w.cfg.Process}
 	if w.cfg.AfterRestart != nil {
 		answer.Awaited, answer.GraceLeft = w.cfg.AfterRestart()
 	}
@@ -280,7 +280,7 @@ func (w *Runner) answerSurvey(from peer.NodeID, partition uint32, epoch uint64) 
 // LateSurvey is a [leader.LateSurvey].
 func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uint64, report func([]leader.AttemptID, []history.TaskHub)) {
 	restart := d.restart.Load()
-	awaited := missingIn(d.Sightings(), nil) // any worker may have moved while the survey went from node to node
+	awaited := missingIn(d.Whereabouts.Sightings(), nil) // any worker may have moved while the survey went from node to node
 	awaited = slices.Compact(slices.Sorted(slices.Values(append(awaited, restart.awaited()...))))
 	if len(awaited) == 0 {
 		report(nil, nil)

@@ -430,3 +430,12 @@ func (d *Dispatcher) Overdue(activity string) int {
 	}
 	return n
 }
+
+// isHealthy reports whether a process of a node is alive and takes work.
+func (d *Dispatcher) isHealthy(node peer.NodeID, process uint64) bool {
+	d.mu.Lock()
+	t := d.targets[node]
+	takesWork := t != nil && t.process == process && !t.takesNoWork()
+	d.mu.Unlock()
+	return takesWork && !d.cfg.Peers.Gone(node)
+}

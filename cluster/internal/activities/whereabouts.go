@@ -23,8 +23,12 @@ const (
 	maxSightings = 10_000
 )
 
-// whereabouts knows where each Go worker was last seen. It is safe for concurrent use.
-type whereabouts struct {
+// Whereabouts knows where each Go worker was last seen. It is safe for concurrent use.
+type Whereabouts struct {
+	cfg     *Config
+	healthy func(node peer.NodeID, process uint64) bool // reports whether that process of a node takes work
+	changed chan struct{}                               // gets a signal after each new list of workers
+
 	mu  sync.Mutex // guards the fields below; it comes before the dispatcher's
 	all map[workerProcess]*sighting
 	// missed says when the last worker of a task hub has gone that did not reach another node in time.
@@ -67,7 +71,7 @@ func sightingOf(w *history.Worker, nodes map[peer.NodeID]uint64) local.Sighting 
 }
 
 // current returns the sightings after it has dropped the old ones. Call with mu held.
-func (ws *whereabouts) current() map[workerProcess]*sighting {
+func (ws *Whereabouts) current() map[workerProcess]*sighting {
 	if ws.all == nil {
 		ws.all, ws.missed = make(map[workerProcess]*sighting), make(map[history.TaskHub]time.Time)
 	}
@@ -84,7 +88,7 @@ func (ws *whereabouts) current() map[workerProcess]*sighting {
 	return ws.all
 }
 
-func (ws *whereabouts) lastMissed() map[history.TaskHub]time.Time {
+func (ws *Whereabouts) lastMissed() map[history.TaskHub]time.Time {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	ws.current()
@@ -93,11 +97,10 @@ func (ws *whereabouts) lastMissed() map[history.TaskHub]time.Time {
 
 // SeeGoWorkers notes which Go workers are connected now. It calls list with a mutex held, so an older list cannot
 // replace a newer one.
-func (d *Dispatcher) SeeGoWorkers(list func() []history.Worker) {
-	ws := &d.whereabouts
+func (ws *Whereabouts) SeeGoWorkers(list func() []history.Worker) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	all, nodes, connected := ws.current(), d.cfg.Peers.Processes(), make(map[workerProcess]bool)
+	all, nodes, connected := ws.current(), ws.cfg.Peers.Processes(), make(map[workerProcess]bool)
 	for _, w := range list() {
 		seen := sightingOf(&w, nodes)
 		old := all[processOf(seen)]
@@ -115,32 +118,24 @@ func (d *Dispatcher) SeeGoWorkers(list func() []history.Worker) {
 			delete(all, key)
 		default:
 			s.until = time.Now().Add(workerwire.ClaimGrace)
-			time.AfterFunc(forgetWorkerAfter, func() { d.forgetAtHealthyNode(s) })
+			time.AfterFunc(forgetWorkerAfter, func() { ws.forgetAtHealthyNode(s) })
 		}
 	}
-	chans.Signal(d.searches.wake)
+	chans.Signal(ws.changed)
 }
 
 // forgetAtHealthyNode forgets a worker that has gone, unless its node has ended or sends workers away. Otherwise
 // the end of a node would make leaders wait for workers that had stopped before.
-func (d *Dispatcher) forgetAtHealthyNode(s *sighting) {
-	ws := &d.whereabouts
+func (ws *Whereabouts) forgetAtHealthyNode(s *sighting) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	healthy := s.OnEveryNode(func(node peer.NodeID, process uint64) bool {
-		d.mu.Lock()
-		t := d.targets[node]
-		takesWork := t != nil && t.process == process && !t.takesNoWork()
-		d.mu.Unlock()
-		return takesWork && !d.cfg.Peers.Gone(node)
-	})
-	if healthy && ws.all[processOf(s.Sighting)] == s {
+	if s.OnEveryNode(ws.healthy) && ws.all[processOf(s.Sighting)] == s {
 		delete(ws.all, processOf(s.Sighting))
 	}
 }
 
 // gone returns the workers that have left their node lately.
-func (ws *whereabouts) gone() (all []goneWorker) {
+func (ws *Whereabouts) gone() (all []goneWorker) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, s := range ws.current() {
@@ -152,7 +147,7 @@ func (ws *whereabouts) gone() (all []goneWorker) {
 }
 
 // learn takes what another node knows, unless this one knows more.
-func (ws *whereabouts) learn(gone []goneWorker) {
+func (ws *Whereabouts) learn(gone []goneWorker) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	all := ws.current()
@@ -164,8 +159,7 @@ func (ws *whereabouts) learn(gone []goneWorker) {
 }
 
 // Sightings returns where the Go workers are, or were until lately.
-func (d *Dispatcher) Sightings() (all []local.Sighting) {
-	ws := &d.whereabouts
+func (ws *Whereabouts) Sightings() (all []local.Sighting) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, s := range ws.current() {
@@ -175,43 +169,42 @@ func (d *Dispatcher) Sightings() (all []local.Sighting) {
 }
 
 // Expect makes leaders wait for workers that an earlier process of this node has seen.
-func (d *Dispatcher) Expect(workers []local.Sighting) {
+func (ws *Whereabouts) Expect(workers []local.Sighting) {
 	var gone []goneWorker
 	for _, seen := range workers {
 		gone = append(gone, goneWorker{seen, workerwire.ClaimGrace})
 	}
-	d.whereabouts.learn(gone)
-	d.whereabouts.storing.Lock()
-	defer d.whereabouts.storing.Unlock()
-	d.whereabouts.stored = processesOf(workers)
+	ws.learn(gone)
+	ws.storing.Lock()
+	defer ws.storing.Unlock()
+	ws.stored = processesOf(workers)
 }
 
 // StoreSightings stores the workers if others are known than before, so that a killed node finds them. Where they
 // were does not matter then: each one that is back says so. Call it now and then, because workers are forgotten by time.
-func (d *Dispatcher) StoreSightings() {
-	if d.cfg.StoreSightings != nil {
-		d.storeSightings(false, func(local.Sighting) bool { return false })
+func (ws *Whereabouts) StoreSightings() {
+	if ws.cfg.StoreSightings != nil {
+		ws.storeSightings(false, func(local.Sighting) bool { return false })
 	}
 }
 
 // StoreLastSightings is for a node that stops. It stores the workers except some, and no others afterwards.
-func (d *Dispatcher) StoreLastSightings(except func(local.Sighting) bool) {
-	d.storeSightings(true, except)
+func (ws *Whereabouts) StoreLastSightings(except func(local.Sighting) bool) {
+	ws.storeSightings(true, except)
 }
 
-func (d *Dispatcher) storeSightings(final bool, except func(local.Sighting) bool) {
-	ws := &d.whereabouts
+func (ws *Whereabouts) storeSightings(final bool, except func(local.Sighting) bool) {
 	ws.storing.Lock()
 	defer ws.storing.Unlock()
-	workers := slices.DeleteFunc(d.Sightings(), except)
+	workers := slices.DeleteFunc(ws.Sightings(), except)
 	processes := processesOf(workers)
 	unchanged := ws.final || maps.Equal(processes, ws.stored)
 	if ws.final = ws.final || final; unchanged {
 		return
 	}
 	ws.stored = processes // also after an error: the next change tries again
-	if err := d.cfg.StoreSightings(workers); err != nil {
-		d.cfg.Log.Warn("could not store which workers have activities; these may run again after a restart", "error", err)
+	if err := ws.cfg.StoreSightings(workers); err != nil {
+		ws.cfg.Log.Warn("could not store which workers have activities; these may run again after a restart", "error", err)
 	}
 }
 

@@ -81,7 +81,7 @@ func (h *Hosts) SpreadGoWorkers() {
 
 // noteGoWorkers is called after the directory has changed.
 func (h *Hosts) noteGoWorkers() {
-	h.Dispatcher.SeeGoWorkers(h.Directory.WithGoActivities)
+	h.Dispatcher.Whereabouts.SeeGoWorkers(h.Directory.WithGoActivities)
 	h.Gateway.SeeWorkers(h.Directory.GoWorkers())
 }
 
@@ -107,7 +107,7 @@ func (h *Hosts) refusesGoWorker(hub history.TaskHub) error {
 // GoWorkersToIndex returns the Go workers that get attempts. The dispatcher has seen each of them by then.
 func (h *Hosts) GoWorkersToIndex() []history.Worker {
 	all := h.Directory.WithGoActivities()
-	h.Dispatcher.SeeGoWorkers(h.Directory.WithGoActivities)
+	h.Dispatcher.Whereabouts.SeeGoWorkers(h.Directory.WithGoActivities)
 	return all
 }
 
@@ -119,7 +119,7 @@ func (h *Hosts) StoreSightings(workers []local.Sighting) error {
 // StoreLastSightings is for a planned stop. The next process waits only for workers that may have attempts, and only
 // if no majority is left that could tell it.
 func (h *Hosts) StoreLastSightings(majorityStays bool) {
-	h.Dispatcher.StoreLastSightings(func(s local.Sighting) bool {
+	h.Dispatcher.Whereabouts.StoreLastSightings(func(s local.Sighting) bool {
 		return majorityStays || s.Node == h.self && s.NodeProcess == h.process && len(s.Sides) == 0 && !h.Gateway.Awaits(s.Hub, s.Process)
 	})
 }
