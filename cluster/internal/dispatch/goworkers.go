@@ -30,7 +30,7 @@ func (h *Hosts) newGateway() *gateway.Gateway {
 		Own: builtInNames(), Dev: h.cfg.Dev, Self: h.self, RPC: h.rpc, Log: h.log, Ctx: h.ctx, Changed: func() { h.Pool.GoWorkersChanged() },
 		Adopt: h.adopt, Closed: h.takesNoWork, Refuses: h.refusesGoWorker, BoundAs: h.BoundAs,
 		Memory: h.memory, Withdrawn: h.IsWithdrawn,
-		StillConnected: func(ctx context.Context, w *history.Worker) bool { return h.Pool.StillConnected(ctx, w) },
+		StillConnected: func(ctx context.Context, w *history.Worker) bool { return h.Pool.Inspector.StillConnected(ctx, w) },
 		Nodes:          func() int { return len(h.layouts.Current().Nodes) },
 		Address: func() string {
 			m, _ := h.members.Get(h.self)

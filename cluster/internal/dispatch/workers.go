@@ -37,7 +37,7 @@ func (h *Hosts) StreamWorkItemHistory(ctx context.Context, from workers.Caller, 
 
 // Workers asks all nodes for their workers of a task hub.
 func (h *Hosts) Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	return h.Pool.List(ctx, hub)
+	return h.Pool.Inspector.List(ctx, hub)
 }
 
 // KnownWorkers returns the workers of a task hub without asking, and without what they are running.

@@ -112,7 +112,7 @@ func New(c Config) *Rooms {
 	m.Diagnosis = &Diagnosis{
 		runs: m.Runs, flow: m.Flow, repairs: m.Repairs, admin: m.Admin, hubs: m.Hubs, self: c.Self, log: c.Log,
 		clock: c.Clock, memory: c.Memory, members: c.Members, layouts: c.Layouts, router: c.Router, hosts: c.Hosts,
-		code: c.Code, explainer: explainer, pool: c.Hosts.Pool, directory: c.Hosts.Directory, trees: trees,
+		code: c.Code, explainer: explainer, inspector: c.Hosts.Pool.Inspector, directory: c.Hosts.Directory, trees: trees,
 	}
 	m.Operations = m.bindOperations()
 	return m

@@ -42,7 +42,7 @@ type Diagnosis struct {
 	hosts     *dispatch.Hosts
 	code      *dispatch.Code
 	explainer *dispatch.Explainer
-	pool      *workers.Pool
+	inspector *workers.Inspector
 	directory *workers.Directory
 	trees     *family.Trees
 	differing schedules.Differing // finds the schedules that differ from their code
@@ -166,7 +166,7 @@ func (dg *Diagnosis) workerOf(ctx context.Context, ref leader.InstanceRef, c his
 	if !c.OnWorker && !c.OnGoWorker && !dg.directory.AnyIn(ref.Hub) {
 		return nil
 	}
-	w := dg.pool.WorkerOf(ctx, ref.Hub, ref.ID, c)
+	w := dg.inspector.WorkerOf(ctx, ref.Hub, ref.ID, c)
 	if w != nil || !c.OnGoWorker || c.Kind != history.WaitsForActivity {
 		return w
 	}

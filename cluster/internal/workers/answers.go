@@ -71,10 +71,10 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
 		}
 	}
-	if !hasWitnesses || !p.tellWitnesses(ctx, f, nodes) {
+	if !hasWitnesses || !p.witness.tellAll(ctx, f, nodes) {
 		return unreached
 	}
-	if !p.passOnLater(f) && a.Kind == history.EntityWork { // the result of an activity reaches its leader without that
+	if !p.witness.passOnLater(f) && a.Kind == history.EntityWork { // the result of an activity reaches its leader without that
 		return fmt.Errorf("%w: too many answers wait to be passed on", rpc.ErrUnavailable)
 	}
 	return nil
@@ -156,7 +156,7 @@ func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, e
 		return false, nil
 	}
 	found, err = p.take(f.Answer, f.Bearer)
-	return found || p.takeAsWitness(f.Answer), err
+	return found || p.witness.take(f.Answer), err
 }
 
 // take ends the lease that an answer is for, if this node has it.

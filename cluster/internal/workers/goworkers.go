@@ -38,13 +38,13 @@ func (c *Config) hubsWithSides() (hubs []history.TaskHub) {
 // runningOnSides says what side connections run, by their IDs.
 type runningOnSides map[string][history.WorkKinds]int
 
-func (p *Pool) handleSides(_ context.Context, hub history.TaskHub) (runningOnSides, error) {
-	return p.sidesHere(hub), nil
+func (in *Inspector) handleSides(_ context.Context, hub history.TaskHub) (runningOnSides, error) {
+	return in.sidesHere(hub), nil
 }
 
-func (p *Pool) sidesHere(hub history.TaskHub) runningOnSides {
+func (in *Inspector) sidesHere(hub history.TaskHub) runningOnSides {
 	running := make(runningOnSides)
-	for _, side := range p.cfg.goSides() {
+	for _, side := range in.cfg.goSides() {
 		if side.Hub == hub {
 			running[side.ID] = side.Running
 		}
@@ -53,9 +53,9 @@ func (p *Pool) sidesHere(hub history.TaskHub) runningOnSides {
 }
 
 // sidesEverywhere asks all nodes for their side connections.
-func (p *Pool) sidesEverywhere(ctx context.Context, hub history.TaskHub) runningOnSides {
-	running := p.sidesHere(hub)
-	for _, there := range askOthers[runningOnSides](ctx, p, hub, methodSides, hub) {
+func (in *Inspector) sidesEverywhere(ctx context.Context, hub history.TaskHub) runningOnSides {
+	running := in.sidesHere(hub)
+	for _, there := range askOthers[runningOnSides](ctx, in, hub, methodSides, hub) {
 		maps.Copy(running, there)
 	}
 	return running
@@ -63,14 +63,14 @@ func (p *Pool) sidesEverywhere(ctx context.Context, hub history.TaskHub) running
 
 // StillConnected reports whether the process of a Go worker has another connection than w, which has ended. A node that
 // does not answer counts as having none, so less patience would give up workers that are alive.
-func (p *Pool) StillConnected(ctx context.Context, w *history.Worker) bool {
+func (in *Inspector) StillConnected(ctx context.Context, w *history.Worker) bool {
 	isMain := func(other history.Worker) bool {
 		return other.Go != nil && other.Go.Process == w.Go.Process && other.ID != w.ID
 	}
-	if slices.ContainsFunc(p.directory.Workers(w.Hub), isMain) {
+	if slices.ContainsFunc(in.directory.Workers(w.Hub), isMain) {
 		return true
 	}
-	open := p.sidesEverywhere(ctx, w.Hub)
+	open := in.sidesEverywhere(ctx, w.Hub)
 	return slices.ContainsFunc(w.Go.Sides, func(s history.SideConnection) bool {
 		_, isOpen := open[s.ID]
 		return isOpen
@@ -78,11 +78,11 @@ func (p *Pool) StillConnected(ctx context.Context, w *history.Worker) bool {
 }
 
 // addSides adds to what workers run that which goes through their side connections.
-func (p *Pool) addSides(ctx context.Context, hub history.TaskHub, all []history.Worker) {
+func (in *Inspector) addSides(ctx context.Context, hub history.TaskHub, all []history.Worker) {
 	if !slices.ContainsFunc(all, func(w history.Worker) bool { return w.Go != nil && len(w.Go.Sides) > 0 }) {
 		return
 	}
-	running := p.sidesEverywhere(ctx, hub)
+	running := in.sidesEverywhere(ctx, hub)
 	for i, w := range all {
 		if w.Go == nil {
 			continue
@@ -96,11 +96,11 @@ func (p *Pool) addSides(ctx context.Context, hub history.TaskHub, all []history.
 }
 
 // whole returns the worker to which a connection belongs, as a list has it. w may be nil.
-func (p *Pool) whole(ctx context.Context, w *history.Worker) *history.Worker {
+func (in *Inspector) whole(ctx context.Context, w *history.Worker) *history.Worker {
 	if w == nil || w.Go == nil || len(w.Go.Sides) == 0 {
 		return w
 	}
-	all, _ := p.List(ctx, w.Hub) // after an error, the connection is the best answer
+	all, _ := in.List(ctx, w.Hub) // after an error, the connection is the best answer
 	if i := slices.IndexFunc(all, func(other history.Worker) bool { return other.Go != nil && other.Go.Process == w.Go.Process }); i >= 0 {
 		return &all[i]
 	}

@@ -78,7 +78,7 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 
 // renew notes a heartbeat of an attempt, and returns how long it may now be silent; 0 if no worker of this node has it.
 func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, error) {
-	p.noteBeat(t)
+	p.witness.noteBeat(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	leases := func(id int32) []*lease { return p.byKey[itemKey{t.Hub, history.ActivityWork, t.Instance, id}] }

@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -75,22 +76,21 @@ func (p *Pool) holders() (all []*lease) {
 	return all
 }
 
-// keepAnswer is called before a lease ends. Call with mu held.
-func (p *Pool) keepAnswer(le *lease, r reply) {
+// keepIfNeeded is called before a lease ends.
+func (k *keptAnswers) keepIfNeeded(log *slog.Logger, le *lease, r reply) {
 	if r.answer == nil || !le.holds() || le.wanted() && time.Since(le.began) < slowOperations {
 		return
 	}
-	p.keep(entityOf(le.item), le.Partition, holding{Operations: le.Operations, Digest: le.Digest}, r.answer)
+	k.keep(log, entityOf(le.item), le.Partition, holding{Operations: le.Operations, Digest: le.Digest}, r.answer)
 }
 
-// keep keeps the answer for the run that h names. Call with mu held.
-func (p *Pool) keep(entity itemKey, partition uint32, h holding, answer proto.Message) {
+// keep keeps the answer for the run that h names.
+func (k *keptAnswers) keep(log *slog.Logger, entity itemKey, partition uint32, h holding, answer proto.Message) {
 	encoded, err := proto.Marshal(answer)
 	if err != nil {
-		p.cfg.Log.Warn("could not keep the answer of a worker", "entity", string(entity.Instance), "error", err)
+		log.Warn("could not keep the answer of a worker", "entity", string(entity.Instance), "error", err)
 		return
 	}
-	k := &p.answers
 	if i := k.index(entity); i >= 0 {
 		k.drop(i)
 	}

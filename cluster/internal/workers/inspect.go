@@ -11,17 +11,25 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
+// Inspector asks all nodes what their workers run now. The [Directory] only knows what they offer. It is safe for
+// concurrent use.
+type Inspector struct {
+	cfg       *Config
+	directory *Directory
+	pool      *Pool // of this node
+}
+
 // List returns the workers of a task hub on all nodes, by node. Nodes that do not answer are left out.
-func (p *Pool) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	elsewhere := askOthers[[]history.Worker](ctx, p, hub, methodList, hub)
-	all := append(slices.Concat(elsewhere...), p.listHere(hub)...)
-	p.addSides(ctx, hub, all)
+func (in *Inspector) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
+	elsewhere := askOthers[[]history.Worker](ctx, in, hub, methodList, hub)
+	all := append(slices.Concat(elsewhere...), in.pool.listHere(hub)...)
+	in.addSides(ctx, hub, all)
 	slices.SortStableFunc(all, func(a, b history.Worker) int { return cmp.Compare(a.Node, b.Node) })
 	return all, ctx.Err()
 }
 
-func (p *Pool) handleList(_ context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	return p.listHere(hub), nil
+func (in *Inspector) handleList(_ context.Context, hub history.TaskHub) ([]history.Worker, error) {
+	return in.pool.listHere(hub), nil
 }
 
 func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
@@ -53,22 +61,22 @@ func (l *link) describe() history.Worker {
 
 // WorkerOf returns the worker that has what an instance waits for: an attempt of an activity, or else the
 // instance's own episode or operations. It returns nil if no node that answers has such a worker.
-func (p *Pool) WorkerOf(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) *history.Worker {
+func (in *Inspector) WorkerOf(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) *history.Worker {
 	key := itemKey{Hub: hub, Kind: history.OrchestratorWork, Instance: id}
 	if c.Kind == history.WaitsForActivity {
 		key.Kind, key.TaskID = history.ActivityWork, *c.Task
 	} else if id.IsEntity() {
 		key.Kind = history.EntityWork
 	}
-	w := p.workerHere(key)
+	w := in.pool.workerHere(key)
 	if w == nil {
-		w = cmp.Or(askOthers[*history.Worker](ctx, p, hub, methodWorkerOf, key)...)
+		w = cmp.Or(askOthers[*history.Worker](ctx, in, hub, methodWorkerOf, key)...)
 	}
-	return p.whole(ctx, w)
+	return in.whole(ctx, w)
 }
 
-func (p *Pool) handleWorkerOf(_ context.Context, key itemKey) (*history.Worker, error) {
-	return p.workerHere(key), nil
+func (in *Inspector) handleWorkerOf(_ context.Context, key itemKey) (*history.Worker, error) {
+	return in.pool.workerHere(key), nil
 }
 
 // workerHere does not use byKey, which lacks queued leases and has the task IDs that workers know.
@@ -96,15 +104,15 @@ func (p *Pool) workerHere(key itemKey) *history.Worker {
 }
 
 // askOthers calls all other nodes that have workers of a task hub. The reply of a node that does not answer is empty.
-func askOthers[Reply any](ctx context.Context, p *Pool, hub history.TaskHub, method peer.Method, req any) []Reply {
-	nodes := p.directory.otherNodes(hub)
+func askOthers[Reply any](ctx context.Context, in *Inspector, hub history.TaskHub, method peer.Method, req any) []Reply {
+	nodes := in.directory.otherNodes(hub)
 	replies := make([]Reply, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			reply, err := call[Reply](ctx, p.cfg, node, method, req, callPatience)
+			reply, err := call[Reply](ctx, in.cfg, node, method, req, callPatience)
 			if err != nil {
-				p.cfg.Log.Debug("node did not answer about its workers", "peer", node, "method", method, "error", err)
+				in.cfg.Log.Debug("node did not answer about its workers", "peer", node, "method", method, "error", err)
 				return
 			}
 			replies[i] = reply

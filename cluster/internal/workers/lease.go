@@ -83,8 +83,8 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		go p.end(le, l.refusal("is connected to a node that stops"))
 		return le
 	}
-	if it.Work.Kind == history.EntityWork || it.activity != nil && !p.watchesRuns && p.HasWitnesses() {
-		p.watchRuns()
+	if it.Work.Kind == history.EntityWork || it.activity != nil && !p.slow.watching && p.HasWitnesses() {
+		p.slow.watch()
 	}
 	l.queue = append(l.queue, le)
 	chans.Signal(l.wake)
@@ -114,7 +114,7 @@ func (p *Pool) unlockAndWithdraw(le *lease, failure *history.Failure) {
 // end ends a lease, unless it has ended.
 func (p *Pool) end(le *lease, r reply) {
 	p.mu.Lock()
-	p.keepAnswer(le, r)
+	p.answers.keepIfNeeded(p.cfg.Log, le, r)
 	p.release(le)
 	p.unlockAndReply(le, r)
 }

@@ -180,7 +180,7 @@ func TestQueuedActivityBelongsToItsWorker(t *testing.T) {
 		n.connect()
 		n.executor.startSearch(t.Context(), testEpisode(), true, func(reply, error) {}) // blocks the stream
 		n.attempt("a", 0)
-		if got := n.pool.WorkerOf(t.Context(), testCaller.Hub, "a", history.Cause{Kind: history.WaitsForActivity, Task: new(int32)}); got == nil {
+		if got := n.pool.Inspector.WorkerOf(t.Context(), testCaller.Hub, "a", history.Cause{Kind: history.WaitsForActivity, Task: new(int32)}); got == nil {
 			t.Error("it has no worker")
 		}
 		if running := n.pool.RefuseActivities(); running != 1 {

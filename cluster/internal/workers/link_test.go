@@ -174,8 +174,8 @@ func TestRosterKeepsAWorkerThatFinishesOperations(t *testing.T) {
 			}
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			if len(p.slowRuns) != want {
-				t.Errorf("witnesses know %d runs, want %d", len(p.slowRuns), want)
+			if len(p.slow.runs) != want {
+				t.Errorf("witnesses know %d runs, want %d", len(p.slow.runs), want)
 			}
 		}
 		l.disconnect(access.ErrRevoked) // as at the expiry of its token

@@ -21,8 +21,9 @@ import (
 type Pool struct {
 	cfg       *Config
 	directory *Directory
-	// offeredBytes are those of the answers in [Pool.passOnLater].
-	offeredBytes atomic.Int64
+	Inspector *Inspector
+	witness   *witness
+	slow      slowWork
 
 	mu           sync.Mutex // guards the fields below, and what changes in links and leases
 	links        map[history.TaskHub][]*link
@@ -35,10 +36,7 @@ type Pool struct {
 	draining     bool // workers get no more activities
 	closing      bool // nor operations
 	answers      keptAnswers
-	chunkBytes   int           // of all links
-	slowRuns     []slowRun     // replaced, never changed
-	slowAttempts []slowAttempt // likewise
-	watchesRuns  bool
+	chunkBytes   int                        // of all links
 	sentAway     []history.TaskHub          // whose workers this node has sent away since it was drained
 	starvedWork  []history.Work             // activities that have found no room
 	unseen       map[history.Slot]time.Time // see LastSilence
@@ -60,10 +58,12 @@ const (
 var ErrSilent = api.Errorf(api.CodeTimeout, "the worker was disconnected, because it did not answer")
 
 func newPool(cfg *Config, d *Directory) *Pool {
-	return &Pool{
+	p := &Pool{
 		cfg: cfg, directory: d, unseen: make(map[history.Slot]time.Time),
 		links: make(map[history.TaskHub][]*link), byToken: make(map[string]*lease), byKey: make(map[itemKey][]*lease),
 	}
+	p.Inspector, p.witness, p.slow.pool = &Inspector{cfg, d, p}, &witness{cfg: cfg, directory: d, pool: p}, p
+	return p
 }
 
 // Connect sends work items to a worker until ctx is done or the worker has failed, and returns the reason.
@@ -186,7 +186,7 @@ func (p *Pool) publish() {
 	p.mu.Lock()
 	p.version++
 	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, OfDisconnected: make(map[history.TaskHub]int)}
-	r.SentAway, r.SlowRuns, r.SlowAttempts = slices.Clone(p.sentAway), p.slowRuns, p.slowAttempts
+	r.SentAway, r.SlowRuns, r.SlowAttempts = slices.Clone(p.sentAway), p.slow.runs, p.slow.attempts
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)

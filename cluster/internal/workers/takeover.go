@@ -84,7 +84,7 @@ func (e *Executor) keepUnrecorded(s *survey, it *item, req *leader.EntityRequest
 	n := len(m.GetResults())
 	h := holding{Operations: n, Digest: digestOf(req, n)}
 	e.pool.mu.Lock()
-	e.pool.keep(entityOf(it), it.Partition, h, m)
+	e.pool.answers.keep(e.cfg.Log, entityOf(it), it.Partition, h, m)
 	e.pool.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -42,35 +42,47 @@ type witnessed struct {
 	until   time.Time
 }
 
-// watchRuns has the slow runs and attempts published for as long as workers have any that may become slow.
-// Call with mu held.
-func (p *Pool) watchRuns() {
-	if p.watchesRuns {
+// slowWork lists the slow runs and attempts of this node's workers, for its roster.
+type slowWork struct {
+	pool *Pool
+
+	// The pool's mutex guards these. The slices are replaced, never changed.
+	runs     []slowRun
+	attempts []slowAttempt
+	watching bool
+}
+
+// watch has the slow runs and attempts published for as long as workers have any that may become slow.
+// Call with the pool's mutex held.
+func (s *slowWork) watch() {
+	p := s.pool
+	if s.watching {
 		return
 	}
-	p.watchesRuns = true
+	s.watching = true
 	time.AfterFunc(holderPause, func() {
-		if p.cfg.Ctx.Err() == nil && p.listSlowRuns() {
+		if p.cfg.Ctx.Err() == nil && s.listRuns() {
 			p.publish()
 		}
 	})
 }
 
-// listSlowRuns reports whether the list of runs or that of attempts has changed.
-func (p *Pool) listSlowRuns() bool {
+// listRuns reports whether the list of runs or that of attempts has changed.
+func (s *slowWork) listRuns() bool {
+	p := s.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	before, all := p.slowRuns, p.holders()
-	if p.slowRuns, p.watchesRuns = nil, false; len(all) > 0 {
-		p.watchRuns()
+	before, all := s.runs, p.holders()
+	if s.runs, s.watching = nil, false; len(all) > 0 {
+		s.watch()
 	}
 	slices.SortFunc(all, byAge)
 	for _, le := range all {
-		if le.sent && (le.link.disconnected.IsZero() || le.link.finishing()) && time.Since(le.began) >= slowOperations && len(p.slowRuns) < maxSlowRuns {
-			p.slowRuns = append(p.slowRuns, slowRun{le.token, entityOf(le.item), le.Partition, le.Operations, le.Digest, le.patience - time.Since(le.since)})
+		if le.sent && (le.link.disconnected.IsZero() || le.link.finishing()) && time.Since(le.began) >= slowOperations && len(s.runs) < maxSlowRuns {
+			s.runs = append(s.runs, slowRun{le.token, entityOf(le.item), le.Partition, le.Operations, le.Digest, le.patience - time.Since(le.since)})
 		}
 	}
-	return p.listSlowAttempts() || !slices.EqualFunc(before, p.slowRuns, func(a, b slowRun) bool { return a.Token == b.Token })
+	return s.listAttempts() || !slices.EqualFunc(before, s.runs, func(a, b slowRun) bool { return a.Token == b.Token })
 }
 
 func byAge(a, b *lease) int { return cmp.Or(a.began.Compare(b.began), cmp.Compare(a.token, b.token)) }
@@ -118,14 +130,23 @@ func (d *Directory) HeldBeyondNode(hub history.TaskHub, id history.InstanceID) (
 	return node, until
 }
 
-// takeAsWitness ends the slow run or attempt that an answer is for, if this node knows it.
-func (p *Pool) takeAsWitness(a Answer) bool {
+// witness takes the answers of workers for slow runs and attempts whose own node does not. It is safe for concurrent use.
+type witness struct {
+	cfg       *Config
+	directory *Directory
+	pool      *Pool // keeps the answers for entities
+	// offeredBytes are those of the answers in [witness.passOnLater].
+	offeredBytes atomic.Int64
+}
+
+// take ends the slow run or attempt that an answer is for, if this node knows it.
+func (wt *witness) take(a Answer) bool {
 	if a.Kind == history.ActivityWork {
-		return p.takeResultAsWitness(a)
+		return wt.takeResult(a)
 	}
-	p.mu.Lock() // a leader must find either the run or its answer
-	defer p.mu.Unlock()
-	d := p.directory
+	wt.pool.mu.Lock() // a leader must find either the run or its answer
+	defer wt.pool.mu.Unlock()
+	d := wt.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w, known := d.witnessed[a.Token]
@@ -138,27 +159,27 @@ func (p *Pool) takeAsWitness(a Answer) bool {
 	delete(d.witnessed, a.Token)
 	if m, ok := a.Message.(*durabletask.EntityBatchResult); ok && !m.GetRequiresState() && (m.GetFailureDetails() == nil || oversized.Operations(m)) {
 		if _, err := (&item{Operations: w.Operations}).batch(m); err != nil {
-			p.cfg.Log.Warn("worker sent an invalid answer", "entity", string(w.Entity.Instance), "error", err)
+			wt.cfg.Log.Warn("worker sent an invalid answer", "entity", string(w.Entity.Instance), "error", err)
 		} else {
-			p.keep(w.Entity, w.Partition, holding{Operations: w.Operations, Digest: w.Digest}, m)
+			wt.pool.answers.keep(wt.cfg.Log, w.Entity, w.Partition, holding{Operations: w.Operations, Digest: w.Digest}, m)
 		}
 	}
 	return known
 }
 
-// tellWitnesses gives all nodes an answer that the node of its item has not taken. It reports whether one knew the run.
-func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []peer.NodeID) bool {
+// tellAll gives all nodes an answer that the node of its item has not taken. It reports whether one knew the run.
+func (wt *witness) tellAll(ctx context.Context, f forwardedAnswer, asked []peer.NodeID) bool {
 	f.Bearer = ""
 	var wg sync.WaitGroup
 	var known atomic.Bool
-	known.Store(p.takeAsWitness(f.Answer))
-	for node := range p.cfg.Processes() {
-		if node == p.cfg.Self || slices.Contains(asked, node) {
+	known.Store(wt.take(f.Answer))
+	for node := range wt.cfg.Processes() {
+		if node == wt.cfg.Self || slices.Contains(asked, node) {
 			continue
 		}
 		wg.Go(func() {
-			if found, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience); err != nil {
-				p.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
+			if found, err := call[bool](ctx, wt.cfg, node, methodAnswer, f, callPatience); err != nil {
+				wt.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
 			} else if found {
 				known.Store(true)
 			}
@@ -168,38 +189,38 @@ func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []pee
 	return known.Load()
 }
 
-// maxOfferedBytes bounds the answers of [Pool.passOnLater].
+// maxOfferedBytes bounds the answers of [witness.passOnLater].
 const maxOfferedBytes = 32 << 20
 
 // passOnLater offers an answer that only witnesses have to the node of its item, for the time of one operation. That
 // node may only be stalled or cut off. Its leader then still waits for it, and asks no witness. It returns false if
 // there is no room for the answer.
-func (p *Pool) passOnLater(f forwardedAnswer) bool {
+func (wt *witness) passOnLater(f forwardedAnswer) bool {
 	f.Answer.Message = nil
 	size := int64(len(f.Encoded))
-	if p.offeredBytes.Add(size) > maxOfferedBytes {
-		p.offeredBytes.Add(-size)
+	if wt.offeredBytes.Add(size) > maxOfferedBytes {
+		wt.offeredBytes.Add(-size)
 		return false
 	}
 	go func() { // not in Tasks: a worker may answer while the node stops
-		defer p.offeredBytes.Add(-size)
-		p.offerAnswer(f)
+		defer wt.offeredBytes.Add(-size)
+		wt.offerAnswer(f)
 	}()
 	return true
 }
 
-func (p *Pool) offerAnswer(f forwardedAnswer) {
-	ctx, cancel := context.WithTimeout(p.cfg.Ctx, p.cfg.OperationTimeout)
+func (wt *witness) offerAnswer(f forwardedAnswer) {
+	ctx, cancel := context.WithTimeout(wt.cfg.Ctx, wt.cfg.OperationTimeout)
 	defer cancel()
-	for node := nodeOfToken(f.Answer.Token); node != p.cfg.Self && pauseForHolder(ctx); {
-		if p.cfg.Processes()[node] == 0 {
+	for node := nodeOfToken(f.Answer.Token); node != wt.cfg.Self && pauseForHolder(ctx); {
+		if wt.cfg.Processes()[node] == 0 {
 			continue
 		}
-		_, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience)
+		_, err := call[bool](ctx, wt.cfg, node, methodAnswer, f, callPatience)
 		if err == nil {
 			return
 		}
-		p.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
+		wt.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
 		if errors.Is(err, leader.ErrInvalid) {
 			return
 		}

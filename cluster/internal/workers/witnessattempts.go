@@ -46,8 +46,9 @@ func (p *Pool) leavesToWitnesses() bool {
 	return p.closing && p.HasWitnesses()
 }
 
-// listSlowAttempts reports whether the list has changed. Call with mu held.
-func (p *Pool) listSlowAttempts() bool {
+// listAttempts reports whether the list has changed. Call with the pool's mutex held.
+func (s *slowWork) listAttempts() bool {
+	p := s.pool
 	if !p.HasWitnesses() {
 		return false
 	}
@@ -57,14 +58,14 @@ func (p *Pool) listSlowAttempts() bool {
 			if !le.wanted() {
 				continue
 			}
-			if p.watchRuns(); le.sent && time.Since(le.began) >= slowOperations {
+			if s.watch(); le.sent && time.Since(le.began) >= slowOperations {
 				slow = append(slow, le)
 			}
 		}
 	}
 	slices.SortFunc(slow, byAge)
-	before := p.slowAttempts
-	p.slowAttempts = nil
+	before := s.attempts
+	s.attempts = nil
 	for _, le := range slow[:min(len(slow), maxSlowRuns)] {
 		a := slowAttempt{Token: le.token, Attempt: le.activity.Attempt, Ran: time.Since(le.began), Grace: p.Grace()}
 		if le.withdrawal != nil {
@@ -73,9 +74,9 @@ func (p *Pool) listSlowAttempts() bool {
 		if le.heartbeat != nil {
 			a.Grace = min(a.Grace, max(le.heartbeatTimeout, beatGrace))
 		}
-		p.slowAttempts = append(p.slowAttempts, a)
+		s.attempts = append(s.attempts, a)
 	}
-	return !slices.EqualFunc(before, p.slowAttempts, func(a, b slowAttempt) bool {
+	return !slices.EqualFunc(before, s.attempts, func(a, b slowAttempt) bool {
 		return a.Token == b.Token && a.Grace == b.Grace && (a.Left == 0) == (b.Left == 0)
 	})
 }
@@ -131,14 +132,14 @@ func (d *Directory) Witnessed(match func(leader.AttemptID) bool) (all []local.Wi
 }
 
 // noteBeat notes a heartbeat, if this node is a witness of the attempt. After a restart, that makes it one.
-func (p *Pool) noteBeat(t history.AttemptToken) {
-	d := p.directory
+func (wt *witness) noteBeat(t history.AttemptToken) {
+	d := wt.directory
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := d.attempts[t]
 	if w == nil && len(d.attempts) < maxClaims {
 		if w = d.newClaim(t); w != nil {
-			w.Grace, d.attempts[t] = p.Grace(), w
+			w.Grace, d.attempts[t] = wt.pool.Grace(), w
 		}
 	}
 	if w != nil {
@@ -158,9 +159,9 @@ func (d *Directory) attemptOf(a Answer) *witnessedAttempt {
 	return d.claimOf(a)
 }
 
-// takeResultAsWitness is [Pool.takeAsWitness] for an activity.
-func (p *Pool) takeResultAsWitness(a Answer) bool {
-	d := p.directory
+// takeResult is [witness.take] for an activity.
+func (wt *witness) takeResult(a Answer) bool {
+	d := wt.directory
 	w := d.attemptOf(a)
 	if w == nil {
 		return false
@@ -173,7 +174,7 @@ func (p *Pool) takeResultAsWitness(a Answer) bool {
 		}
 		result.Result, result.Failure = outcomeIn(m)
 	}
-	if !p.cfg.TakeResult(result, w.isClaim()) {
+	if !wt.cfg.TakeResult(result, w.isClaim()) {
 		return false
 	}
 	d.mu.Lock() // only now: a leader must find either the attempt or its result

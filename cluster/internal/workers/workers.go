@@ -109,9 +109,9 @@ func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 // Serve answers the calls of other nodes.
 func (p *Pool) Serve() {
 	handle(p.cfg, methodRoster, p.directory.handleRoster)
-	handle(p.cfg, methodList, p.handleList)
-	handle(p.cfg, methodSides, p.handleSides)
-	handle(p.cfg, methodWorkerOf, p.handleWorkerOf)
+	handle(p.cfg, methodList, p.Inspector.handleList)
+	handle(p.cfg, methodSides, p.Inspector.handleSides)
+	handle(p.cfg, methodWorkerOf, p.Inspector.handleWorkerOf)
 	handle(p.cfg, methodRun, p.handleRun)
 	handle(p.cfg, methodAnswer, p.handleAnswer)
 	handle(p.cfg, methodRefused, p.handleRefused)
