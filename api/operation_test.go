@@ -70,13 +70,20 @@ func fill(t *testing.T, v reflect.Value, above map[reflect.Type]bool) {
 		v.SetFloat(0.5)
 	case typ.Kind() == reflect.Struct:
 		for f, value := range v.Fields() {
+			if f.Tag.Get("json") == "-" { // it is for nodes only
+				continue
+			}
 			_, ownForm := v.Interface().(json.Marshaler)
-			if name := f.Tag.Get("json"); !f.Anonymous && !ownForm && (name == "" || strings.ToLower(name[:1]) != name[:1]) {
+			if name := f.Tag.Get("json"); f.IsExported() && !f.Anonymous && !ownForm && (name == "" || strings.ToLower(name[:1]) != name[:1]) {
 				t.Errorf("%v.%s needs a name for JSON that begins in lower case", typ, f.Name)
 			}
 			if value.CanSet() {
 				fill(t, value, above)
 			}
+		}
+	case typ.Kind() == reflect.Array:
+		for i := range v.Len() {
+			fill(t, v.Index(i), above)
 		}
 	case above[typ]: // it contains itself
 	default:

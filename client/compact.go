@@ -6,12 +6,6 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 )
 
-// Compacted says how many bytes a node had on its disk before and after [Client.CompactNode].
-type Compacted struct {
-	Before uint64 `json:"before"`
-	After  uint64 `json:"after"`
-}
-
 // CompactNode removes from the disk of a node what was deleted before the call. That can take minutes, and
 // the node works on meanwhile. Call it for every node: each has copies of other partitions.
 //
@@ -21,5 +15,5 @@ func (c *Client) CompactNode(ctx context.Context, name string) (Compacted, error
 	what := c.general("compact-node", "compact %s", name)
 	what.long = true
 	m, err := ask(ctx, c, what, reprisev1.NewCompactServiceClient, reprisev1.CompactServiceClient.CompactNode, &reprisev1.CompactNodeRequest{Node: name})
-	return Compacted{m.GetBytesBefore(), m.GetBytesAfter()}, err
+	return Compacted{Before: m.GetBytesBefore(), After: m.GetBytesAfter()}, err
 }

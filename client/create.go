@@ -14,13 +14,6 @@ import (
 // createPause is the time between two calls that ask for a cluster. The node waits, too.
 const createPause = 100 * time.Millisecond
 
-// Creation is the result of [Client.CreateCluster].
-type Creation struct {
-	ClusterID string `json:"clusterId"`
-	// Created is false if the cluster was there, or if the answer that said otherwise was lost.
-	Created bool `json:"created"`
-}
-
 // CreateCluster makes nodes that only join create a cluster, and returns when it exists. It waits until at
 // least so many nodes have met, and all addresses that they join have answered. Give the number of all
 // nodes. If the nodes have a cluster, it changes nothing and succeeds.
@@ -35,7 +28,7 @@ func (c *Client) CreateCluster(ctx context.Context, nodes int, waiting func(reas
 	_, limited := ctx.Deadline()
 	for last := ""; ; {
 		m, err := ask(ctx, c, what, reprisev1.NewCreateServiceClient, reprisev1.CreateServiceClient.CreateCluster, &reprisev1.CreateClusterRequest{Nodes: int32(nodes)})
-		done = Creation{m.GetClusterId(), done.Created || m.GetProposed()}
+		done = Creation{ClusterID: m.GetClusterId(), Created: done.Created || m.GetProposed()}
 		reason := m.GetWaitsFor()
 		switch {
 		case done.ClusterID != "":

@@ -12,19 +12,6 @@ import (
 	"github.com/reprise-run/reprise/internal/wire"
 )
 
-// TaskHub describes a task hub. Without a name, it stands for all that have no settings of their own.
-type TaskHub struct {
-	Name history.TaskHub `json:"name"`
-	// Own is set if the task hub has settings of its own.
-	Own      bool                `json:"own"`
-	Settings history.HubSettings `json:"settings"`
-	// Open and Ended count the orchestrations.
-	Open  int64 `json:"open"`
-	Ended int64 `json:"ended"`
-	// Bytes is the size of all histories and states of entities.
-	Bytes int64 `json:"bytes"`
-}
-
 // TaskHub returns the task hub of the client.
 func (c *Client) TaskHub(ctx context.Context) (TaskHub, error) {
 	what := c.general("task-hub", "show task hub %s", c.config.hub)

@@ -64,25 +64,13 @@ func (c *Client) revoke(ctx context.Context, certificate string, undo bool) ([]s
 	return m.GetUntold(), err
 }
 
-// Revocation stands for the certificates of a node, or for those with one key.
-type Revocation struct {
-	// Node is the name of a removed node. If Before is set, only its certificates that begin earlier are revoked.
-	Node   string    `json:"node,omitempty"`
-	Before time.Time `json:"before,omitzero"`
-	// Key is "sha256:" and the hash of a public key. Subject is whose it is, if that is known.
-	Key     string `json:"key,omitempty"`
-	Subject string `json:"subject,omitempty"`
-	// Time is when it was revoked.
-	Time time.Time `json:"time"`
-}
-
 // Revocations returns the revoked nodes by name, and then the revoked keys.
 func (c *Client) Revocations(ctx context.Context) ([]Revocation, error) {
 	what := c.general("list-revocations", "list the revocations")
 	m, err := ask(ctx, c, what, reprisev1.NewRevocationServiceClient, reprisev1.RevocationServiceClient.ListRevocations, &reprisev1.ListRevocationsRequest{})
 	all := make([]Revocation, len(m.GetRevocations()))
 	for i, r := range m.GetRevocations() {
-		all[i] = Revocation{r.GetNode(), wire.Time(r.GetBefore()), r.GetKey(), r.GetSubject(), wire.Time(r.GetTime())}
+		all[i] = Revocation{Node: r.GetNode(), Before: wire.Time(r.GetBefore()), Key: r.GetKey(), Subject: r.GetSubject(), Time: wire.Time(r.GetTime())}
 	}
 	return all, err
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/reprise-run/reprise/cluster/internal/manage"
+import (
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
+	"github.com/reprise-run/reprise/internal/layout"
+)
 
 // The requests and answers of management.
 type (
@@ -9,20 +13,20 @@ type (
 	BackupPage           = manage.BackupPage
 	BackupRead           = manage.BackupRead
 	Compacted            = manage.Compacted
-	Creation             = manage.Creation
-	Description          = manage.Description
-	NodeState            = manage.NodeState
-	NodeDescription      = manage.NodeDescription
-	PartitionDescription = manage.PartitionDescription
-	ReplicaDescription   = manage.ReplicaDescription
-	SlotRange            = manage.SlotRange
+	Creation             = api.Creation
+	Description          = api.Cluster
+	NodeState            = api.NodeState
+	NodeDescription      = api.Node
+	PartitionDescription = api.Partition
+	ReplicaDescription   = api.Replica
+	SlotRange            = layout.SlotRange
 	News                 = manage.News
 	EntitiesQuery        = manage.EntitiesQuery
 	EntitiesList         = manage.EntitiesList
 	FailedSignalsQuery   = manage.FailedSignalsQuery
 	FailedSignalsList    = manage.FailedSignalsList
 	ForkRequest          = manage.ForkRequest
-	TaskHub              = manage.TaskHub
+	TaskHub              = api.TaskHub
 	JobRequest           = manage.JobRequest
 	Job                  = manage.Job
 	InstancesQuery       = manage.InstancesQuery
@@ -31,16 +35,16 @@ type (
 	InstanceCounts       = manage.InstanceCounts
 	EndedQuery           = manage.EndedQuery
 	EndedList            = manage.EndedList
-	StopCost             = manage.StopCost
+	StopCost             = api.StopCost
 	RestartRequest       = manage.RestartRequest
 	UnhandledQuery       = manage.UnhandledQuery
 )
 
 // Their constants.
 const (
-	NodeAlive   = manage.NodeAlive
-	NodeLeaving = manage.NodeLeaving
-	NodeDead    = manage.NodeDead
+	NodeAlive   = api.NodeAlive
+	NodeLeaving = api.NodeLeaving
+	NodeDead    = api.NodeDead
 	Unconfirmed = manage.Unconfirmed
 )
 

@@ -29,7 +29,7 @@ func planRemove(ctx context.Context, v *visit) (*plan, error) {
 	}
 	i := slices.IndexFunc(cluster.Nodes, func(n client.Node) bool { return n.Name == name })
 	if i >= 0 {
-		p.Seen = cluster.Nodes[i].State
+		p.Seen = string(cluster.Nodes[i].State)
 		p.Consequences = []string{"The node leaves the cluster for good. The other nodes take over its replicas."}
 	}
 	runs := i >= 0 && p.Seen != "dead"

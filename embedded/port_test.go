@@ -72,7 +72,7 @@ func TestUnnamedPortAdmitsOnlyItsUser(t *testing.T) {
 		if _, err := client.Execute(t.Context(), dial(t, node.APIAddr()), greet, "me"); err != nil {
 			t.Errorf("the same user: %v", err)
 		}
-		if d, err := node.Admin().Describe(t.Context()); err != nil || d.Nodes[0].PeerAddr != "" {
+		if d, err := node.Admin().Describe(t.Context()); err != nil || d.Nodes[0].PeerAddress != "" {
 			t.Errorf("the node has a port for other nodes, which demands no token: %+v, %v", d.Nodes, err)
 		}
 
@@ -143,7 +143,7 @@ func TestSingleNodeChangesItsPorts(t *testing.T) {
 	config := unnamed(t)
 	for _, config.APIAddr = range []string{"127.0.0.1:0", "", "127.0.0.1:0"} {
 		t.Run(config.APIAddr, func(t *testing.T) {
-			if d, err := greetItself(t, config).Admin().Describe(t.Context()); err != nil || (d.Nodes[0].PeerAddr == "") != (config.APIAddr == "") {
+			if d, err := greetItself(t, config).Admin().Describe(t.Context()); err != nil || (d.Nodes[0].PeerAddress == "") != (config.APIAddr == "") {
 				t.Errorf("%+v, %v", d.Nodes, err)
 			}
 		})

@@ -41,8 +41,10 @@ type QueueLimits struct {
 	PerKey int `json:"perKey,omitempty"`
 	InAll  int `json:"inAll,omitempty"`
 	// MaxWaiting is how many runs of one key may wait. Further ones are not started.
-	MaxWaiting int      `json:"maxWaiting,omitempty"`
-	WhenFull   WhenFull `json:"whenFull,omitempty"`
+	MaxWaiting int `json:"maxWaiting,omitempty"`
+	// WhenFull is for a new run whose key has no free place. 0: it waits. 1: it is refused. 2: the oldest run is canceled.
+	// 3: likewise, and a run that has given its place up counts, too.
+	WhenFull WhenFull `json:"whenFull,omitempty"`
 }
 
 // MayRefuse reports whether a queue with these limits refuses some starts.

@@ -50,12 +50,12 @@ type QueuedRun struct {
 
 // QueueQuery asks for a queue and a page of its keys, or for one key and its runs.
 type QueueQuery struct {
-	Queue string
-	Key   *string
+	Queue string  `json:"queue"`
+	Key   *string `json:"key,omitempty"`
 	// From is the first key of the page.
-	From string
+	From string `json:"from,omitempty"`
 	// Max bounds each list of the answer. 0: 100.
-	Max int
+	Max int `json:"max,omitempty"`
 }
 
 // QueueDetail answers a [QueueQuery].
@@ -73,28 +73,30 @@ type QueueDetail struct {
 
 // QueueChange changes a queue, or one of its keys. What is nil stays as it is.
 type QueueChange struct {
-	Queue string
-	Key   *string
+	Queue string  `json:"queue"`
+	Key   *string `json:"key,omitempty"`
 	// Declared replaces the limits of the code.
-	Declared *QueueLimits
+	Declared *QueueLimits `json:"declared,omitempty"`
 	// Declarers replaces the releases that have declared the queue. Only nodes set it.
 	Declarers *Declarers `json:"-" msgpack:",omitempty"`
 	// Reset forgets the limits that operators have set, before the others apply. A pause stays.
-	Reset                     bool
-	PerKey, InAll, MaxWaiting *int
-	Paused                    *bool
+	Reset      bool  `json:"reset,omitempty"`
+	PerKey     *int  `json:"perKey,omitempty"`
+	InAll      *int  `json:"inAll,omitempty"`
+	MaxWaiting *int  `json:"maxWaiting,omitempty"`
+	Paused     *bool `json:"paused,omitempty"`
 	// Delete forgets the queue with its settings. That is refused while it has runs.
-	Delete bool
+	Delete bool `json:"delete,omitempty"`
 }
 
 // QueueDeclaration is what a running program says about a queue.
 type QueueDeclaration struct {
-	Queue  string
-	Limits QueueLimits
+	Queue  string      `json:"queue"`
+	Limits QueueLimits `json:"limits,omitzero"`
 	// Release is that of the program. Without one, the limits always apply.
-	Release string
+	Release string `json:"release,omitempty"`
 	// Again is set if the process has declared the queue before. Then it only takes over from another release.
-	Again bool
+	Again bool `json:"again,omitempty"`
 }
 
 // QueuePosition says why a run has no place yet.

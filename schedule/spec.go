@@ -53,8 +53,8 @@ type forRelease06 struct {
 	KeepsResult bool `json:"keepLastResult,omitempty"`
 }
 
-// settings returns the spec without what is only stored.
-func (s Spec) settings() Spec {
+// Settings returns the spec without what nodes add when they store it.
+func (s Spec) Settings() Spec {
 	s.forRelease06, s.counting = forRelease06{}, counting{}
 	return s
 }
@@ -71,5 +71,5 @@ func (s Spec) withDefaults() Spec {
 		s.Overlap, s.Missed = cmp.Or(s.Overlap, Skip), cmp.Or(s.Missed, RunLatest)
 	}
 	s.Cron, s.From, s.Until = cron.Portable(s.Cron), s.From.UTC(), s.Until.UTC()
-	return s.settings()
+	return s.Settings()
 }

@@ -108,7 +108,7 @@ const nextTimes = 5
 // View describes the schedule for people.
 func (s *State) View(now time.Time) View {
 	v := View{
-		Spec: s.Spec.settings(), Status: Active, Reason: s.Trouble, Created: s.Created, Changed: s.Changed, Next: []time.Time{},
+		Spec: s.Spec.Settings(), Status: Active, Reason: s.Trouble, Created: s.Created, Changed: s.Changed, Next: []time.Time{},
 		Running: append([]Run{}, s.Running...), Recent: reversed(s.Recent), Skipped: slices.DeleteFunc(reversed(s.Skipped), isCorrection),
 		Started: s.Started, Counted: s.Counted, Failed: s.Failed, SkippedCount: s.SkippedCount, Warnings: s.warnings(now), Declared: s.Declared,
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
@@ -45,7 +45,7 @@ func testFailover(t *testing.T, nodes map[string]api) {
 	slot := history.SlotOf(history.DefaultTaskHub, "survivor")
 	for victim == "" {
 		for _, p := range must(nodes["n1"].node.Admin().Describe(t.Context())).Partitions {
-			if slices.ContainsFunc(p.Slots, func(r cluster.SlotRange) bool { return r.First <= slot && slot <= r.Last }) {
+			if slices.ContainsFunc(p.Slots, func(r client.SlotRange) bool { return r.First <= uint32(slot) && uint32(slot) <= r.Last }) {
 				victim = p.Leader
 			}
 		}

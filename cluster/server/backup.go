@@ -21,7 +21,11 @@ func (s *backupService) BeginBackup(ctx context.Context, _ *reprisev1.BeginBacku
 	}
 	m := &reprisev1.BeginBackupResponse{Cut: cut.Number, ClusterId: cut.Cluster, FormatLevel: uint32(cut.FormatLevel), Settings: cut.Settings}
 	for _, p := range cut.Partitions {
-		m.Partitions = append(m.Partitions, &reprisev1.BackupPartition{Id: p.ID, Slots: slotsToWire(p.Slots), Node: p.Node, Epoch: p.Epoch, Position: p.Position})
+		part := &reprisev1.BackupPartition{Id: p.ID, Node: p.Node, Epoch: p.Epoch, Position: p.Position}
+		for _, r := range p.Slots {
+			part.Slots = append(part.Slots, &reprisev1.SlotRange{First: uint32(r.First), Last: uint32(r.Last)})
+		}
+		m.Partitions = append(m.Partitions, part)
 	}
 	return m, nil
 }

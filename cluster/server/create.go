@@ -25,5 +25,5 @@ func (s *createService) CreateCluster(ctx context.Context, m *reprisev1.CreateCl
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
 	}
-	return &reprisev1.CreateClusterResponse{ClusterId: c.ClusterID, WaitsFor: c.WaitsFor, Proposed: c.Proposed}, nil
+	return &reprisev1.CreateClusterResponse{ClusterId: c.ClusterID, WaitsFor: c.WaitsFor, Proposed: c.Created}, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
@@ -55,11 +56,11 @@ func (m *member) ClusterID() string { return m.id }
 
 // newMember returns a node of a cluster whose nodes listen at the addresses. The first one leads.
 func newMember(id string, addresses ...string) *member {
-	d := cluster.Description{ClusterID: id, Partitions: []cluster.PartitionDescription{
-		{ID: 1, Leader: addresses[0], Slots: []cluster.SlotRange{{First: 0, Last: history.Slots - 1}}},
+	d := cluster.Description{ID: id, Partitions: []cluster.PartitionDescription{
+		{ID: 1, Leader: addresses[0], Slots: []api.SlotRange{{First: 0, Last: history.Slots - 1}}},
 	}}
 	for _, a := range addresses {
-		d.Nodes = append(d.Nodes, cluster.NodeDescription{Name: a, APIAddr: a, State: cluster.NodeAlive})
+		d.Nodes = append(d.Nodes, cluster.NodeDescription{Name: a, APIAddress: a, State: cluster.NodeAlive})
 	}
 	m := &member{id: id}
 	m.fake = &fake{

@@ -138,6 +138,48 @@ const mayCall = `
 /reprise.v1.RepairService/RetryActivity          operate administer root node
 /reprise.v1.ReplaceService/ReplaceReplicas       root node
 /reprise.v1.RepriseService/DescribeCluster       read operate administer elsewhere root node
+/reprise.v1.Operations/ListQueues                read operate administer root node
+/reprise.v1.Operations/GetQueue                  read operate administer root node
+/reprise.v1.Operations/ListSchedules             read operate administer root node
+/reprise.v1.Operations/GetSchedule               read operate administer root node
+/reprise.v1.Operations/GetTaskHub                read operate administer root node
+/reprise.v1.Operations/ListReleases              read operate administer root node
+/reprise.v1.Operations/DeclareQueue              work operate administer root node
+/reprise.v1.Operations/ChangeQueue               operate administer root node
+/reprise.v1.Operations/CreateSchedule            operate administer root node
+/reprise.v1.Operations/ReplaceSchedule           operate administer root node
+/reprise.v1.Operations/DeclareSchedule           operate administer root node
+/reprise.v1.Operations/ResetSchedule             operate administer root node
+/reprise.v1.Operations/PauseSchedule             operate administer root node
+/reprise.v1.Operations/ResumeSchedule            operate administer root node
+/reprise.v1.Operations/TriggerSchedule           operate administer root node
+/reprise.v1.Operations/BackfillSchedule          operate administer root node
+/reprise.v1.Operations/DeleteSchedule            operate administer root node
+/reprise.v1.Operations/SetCanary                 operate administer root node
+/reprise.v1.Operations/EndCanary                 operate administer root node
+/reprise.v1.Operations/WithdrawRelease           operate administer root node
+/reprise.v1.Operations/ReadmitRelease            operate administer root node
+/reprise.v1.Operations/MoveRuns                  operate administer root node
+/reprise.v1.Operations/DescribeCluster           read operate administer elsewhere root node
+/reprise.v1.Operations/SafeToStop                read operate administer elsewhere root node
+/reprise.v1.Operations/ListTaskHubs              root node
+/reprise.v1.Operations/SetTaskHub                root node
+/reprise.v1.Operations/DeleteTaskHub             root node
+/reprise.v1.Operations/CreateCluster             root node
+/reprise.v1.Operations/UpgradeCluster            root node
+/reprise.v1.Operations/FreezeCluster             root node
+/reprise.v1.Operations/DescribeFreeze            root node
+/reprise.v1.Operations/ThawCluster               root node
+/reprise.v1.Operations/ResumeCluster             root node
+/reprise.v1.Operations/DrainNode                 root node
+/reprise.v1.Operations/UndoDrain                 root node
+/reprise.v1.Operations/CompactNode               root node
+/reprise.v1.Operations/ReplaceReplicas           root node
+/reprise.v1.Operations/RemoveNode                root node
+/reprise.v1.Operations/RevokeNode                root node
+/reprise.v1.Operations/RevokeCertificate         root node
+/reprise.v1.Operations/UndoRevocation            root node
+/reprise.v1.Operations/ListRevocations           root node
 /reprise.v1.RepriseService/GetInstanceDetail     read operate administer root node
 /reprise.v1.RepriseService/GetRoutes             read work operate administer elsewhere backup metrics root node
 /reprise.v1.RepriseService/RemoveNode            root node

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -26,33 +25,7 @@ func (s *repriseService) DescribeCluster(ctx context.Context, _ *reprisev1.Descr
 	if err != nil {
 		return nil, err
 	}
-	m := &reprisev1.DescribeClusterResponse{
-		ClusterId: d.ClusterID, Self: d.Self, Layout: d.Layout, LastBackup: wire.FromTime(d.LastBackup), Paused: d.Paused,
-		Freezing: d.Freezing, Frozen: d.Frozen,
-		FormatLevel: int32(d.FormatLevel), NextFormatLevel: int32(d.NextFormatLevel), UpgradeWaitsFor: d.UpgradeWaitsFor,
-	}
-	for _, n := range d.Nodes {
-		m.Nodes = append(m.Nodes, &reprisev1.Node{
-			Name: n.Name, Zone: n.Zone, State: string(n.State), ApiAddress: n.APIAddr, PeerAddress: n.PeerAddr, GossipAddress: n.GossipAddr,
-			Labels: n.Labels, Orchestrations: n.Orchestrations, Activities: n.Activities, Entities: n.Entities, Running: int64(n.Running),
-			ClockAhead: durationpb.New(n.ClockAhead), ClockWrong: n.ClockWrong, Problems: n.Problems, Withheld: n.Withheld,
-			Drained: n.Drained, DrainWaitsFor: n.DrainWaitsFor,
-			DiskFree: n.DiskFree, DiskSize: n.DiskSize, DiskLow: n.DiskLow, DiskFull: n.DiskFull, DamagedFiles: n.DamagedFiles,
-			Release: n.Release, FormatLevel: int32(n.FormatLevel), ConsoleUrl: n.ConsoleURL,
-		})
-	}
-	for _, p := range d.Partitions {
-		w := &reprisev1.Partition{Id: p.ID, Slots: slotsToWire(p.Slots), Leader: p.Leader, Preferred: p.Preferred, Epoch: p.Epoch}
-		for _, r := range p.Replicas {
-			replica := &reprisev1.Replica{Node: r.Node, ServerId: r.ServerID, Voter: r.Voter, Applied: r.Applied, Reachable: r.Reachable, Damage: r.Damage}
-			if c := r.CatchUp; c.Stage != "" {
-				replica.CatchUp = &reprisev1.CatchUp{Stage: c.Stage, DoneBytes: c.DoneBytes, LeftBytes: c.LeftBytes, TimeLeft: durationpb.New(c.TimeLeft), Code: c.Code, Reason: c.Reason}
-			}
-			w.Replicas = append(w.Replicas, replica)
-		}
-		m.Partitions = append(m.Partitions, w)
-	}
-	return m, nil
+	return wire.FromCluster(d), nil
 }
 
 // RemoveNode removes a node from the cluster.
@@ -75,26 +48,18 @@ func (s *repriseService) GetRoutes(ctx context.Context, _ *reprisev1.GetRoutesRe
 	m := &reprisev1.GetRoutesResponse{ClusterId: s.backend.ClusterID()}
 	address := map[string]string{}
 	for _, n := range d.Nodes {
-		if n.State != cluster.NodeAlive || n.APIAddr == "" {
+		if n.State != cluster.NodeAlive || n.APIAddress == "" {
 			continue
 		}
-		address[n.Name] = n.APIAddr
-		m.Addresses = append(m.Addresses, n.APIAddr)
+		address[n.Name] = n.APIAddress
+		m.Addresses = append(m.Addresses, n.APIAddress)
 	}
 	for _, p := range d.Partitions {
 		if at := address[p.Leader]; at != "" && len(p.Slots) > 0 {
-			m.Routes = append(m.Routes, &reprisev1.Route{Partition: p.ID, Slots: slotsToWire(p.Slots), Leader: p.Leader, ApiAddress: at})
+			m.Routes = append(m.Routes, &reprisev1.Route{Partition: p.ID, Slots: wire.FromSlots(p.Slots), Leader: p.Leader, ApiAddress: at})
 		}
 	}
 	return m, nil
-}
-
-func slotsToWire(ranges []cluster.SlotRange) []*reprisev1.SlotRange {
-	var m []*reprisev1.SlotRange
-	for _, r := range ranges {
-		m = append(m, &reprisev1.SlotRange{First: uint32(r.First), Last: uint32(r.Last)})
-	}
-	return m
 }
 
 // GetInstanceDetail returns an instance and what it waits for.

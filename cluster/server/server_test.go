@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
@@ -480,11 +481,11 @@ func TestHistoryStream(t *testing.T) {
 func TestRoutes(t *testing.T) {
 	_, conn := dial(t, &fake{describe: func() (cluster.Description, error) {
 		return cluster.Description{
-			Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, APIAddr: "a:1"}, {Name: "n2", State: cluster.NodeDead, APIAddr: "a:2"}},
+			Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, APIAddress: "a:1"}, {Name: "n2", State: cluster.NodeDead, APIAddress: "a:2"}},
 			Partitions: []cluster.PartitionDescription{
 				{ID: 0, Leader: "n1"},
-				{ID: 1, Leader: "n1", Slots: []cluster.SlotRange{{First: 0, Last: 9}}},
-				{ID: 2, Leader: "n2", Slots: []cluster.SlotRange{{First: 10, Last: 4095}}},
+				{ID: 1, Leader: "n1", Slots: []api.SlotRange{{First: 0, Last: 9}}},
+				{ID: 2, Leader: "n2", Slots: []api.SlotRange{{First: 10, Last: 4095}}},
 			},
 		}, nil
 	}})

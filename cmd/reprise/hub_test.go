@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // hubBackend has the settings of the task hubs that a test sets.
@@ -29,7 +28,7 @@ func (b *hubBackend) TaskHub(_ context.Context, name history.TaskHub) (cluster.T
 	}
 	hub := cluster.TaskHub{Name: name, Own: own, Settings: s}
 	if !b.gone {
-		hub.HubCount = leader.HubCount{Open: 3, Ended: 4, Bytes: 5_600_000}
+		hub.Open, hub.Ended, hub.Bytes = 3, 4, 5_600_000
 	}
 	return hub, nil
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
@@ -160,8 +161,8 @@ func (b *backend) Workers(context.Context, history.TaskHub) ([]history.Worker, e
 
 func (b *backend) Describe(context.Context) (cluster.Description, error) {
 	return cluster.Description{
-		ClusterID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
-		Partitions: []cluster.PartitionDescription{{ID: 1, Leader: "n1", Slots: []cluster.SlotRange{{First: 0, Last: 4095}},
+		ID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
+		Partitions: []cluster.PartitionDescription{{ID: 1, Leader: "n1", Slots: []api.SlotRange{{First: 0, Last: 4095}},
 			Replicas: []cluster.ReplicaDescription{{Node: "n1", Voter: true, Applied: 77, Reachable: true}}}},
 	}, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/backups"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -84,7 +85,7 @@ func (c Cut) PublicSettings() []byte {
 // CutPartition says where the state of a partition is held.
 type CutPartition struct {
 	ID    uint32
-	Slots []SlotRange
+	Slots []layout.SlotRange
 	Node  string
 	Epoch uint64 // of the leader that took part in the cut
 	// Position names the state, for [BackupRead].Since of a later backup.
@@ -344,14 +345,14 @@ func (bk *Backups) handleEndBackup(_ context.Context, _ peer.NodeID, body []byte
 	return nil, nil
 }
 
-// RecordBackup records that a backup has just been completed in its store; see [Description].LastBackup. cluster
+// RecordBackup records that a backup has just been completed in its store; see [api.Cluster].LastBackup. cluster
 // is [Cut].Cluster.
 // Errors: [leader.ErrInvalid], ErrUnavailable.
 func (bk *Backups) RecordBackup(ctx context.Context, cluster string) error {
 	if l := bk.layouts.Current(); l != nil && cluster != l.Cluster {
 		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", leader.ErrInvalid, cluster, l.Cluster)
 	}
-	return bk.admin.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error { return bk.recordBackupAt(ctx, to, cluster) })
+	return bk.admin.atSystemLeader(ctx, func(to peer.NodeID, _ api.Cluster) error { return bk.recordBackupAt(ctx, to, cluster) })
 }
 
 // recordBackupAt asks the leader of the system group to record a backup.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
@@ -52,137 +53,21 @@ type Admin struct {
 	wakeFollow  func()
 }
 
-// Description describes a cluster. It combines the answers of several nodes, so it is not a
-// snapshot.
-type Description struct {
-	ClusterID string
-	// Layout is the version of the layout.
-	Layout uint64
-	// Self is the node that answered.
-	Self       string
-	Nodes      []NodeDescription
-	Partitions []PartitionDescription
-	// FormatLevel is the newest level of forms that nodes write.
-	FormatLevel int
-	// NextFormatLevel is the level to which the cluster can rise when all nodes support it; 0 if
-	// none of them knows a newer one. UpgradeWaitsFor are the reasons why it cannot rise yet.
-	NextFormatLevel int
-	UpgradeWaitsFor []string
-	// LastBackup is when the last backup was completed; zero if the cluster has recorded none.
-	LastBackup time.Time
-	// Paused is set while nothing runs, after a restore with a pause.
-	Paused bool
-	// Freezing is set while a freeze waits for running work, and Frozen from then until the thaw.
-	Freezing, Frozen bool
-}
-
-// NodeState says how a node is.
-type NodeState string
-
-// The states of a node.
-const (
-	NodeAlive   NodeState = "alive"
-	NodeLeaving NodeState = "leaving"
-	NodeDead    NodeState = "dead" // in the layout, but not alive
-)
-
-// NodeDescription describes a node.
-type NodeDescription struct {
-	Name       string
-	State      NodeState
-	APIAddr    string
-	PeerAddr   string
-	GossipAddr string
-	// Zone is cluster.Config.Zone.
-	Zone string
-	// ConsoleURL is cluster.Node.ConsoleURL; empty if the node did not answer.
-	ConsoleURL string
-	// Release is the release of the node's program; empty if the node did not answer.
-	Release string
-	// FormatLevel is the newest format level that the program knows; 0 if the node is dead.
-	FormatLevel int
-	Labels      map[string]string
-	// Orchestrations are names, and versions of them as "name@version".
-	Orchestrations []string
-	Activities     []string
-	Entities       []string
-	// Running is how many activities run on the node now.
-	Running int
-	// Drained is set if the node gets no new work; see [Admin.DrainNode]. DrainWaitsFor says what it still does.
-	// That is empty when the drain is complete.
-	Drained       bool
-	DrainWaitsFor []string
-	// ClockAhead is how far the node's wall clock is ahead of the median of all clocks; 0 if
-	// that is not known.
-	ClockAhead time.Duration
-	// ClockWrong is set if that is more than a second. Then the node leads no partition that
-	// another one can lead.
-	ClockWrong bool
-	// Problems say what else keeps the node from leading: a slow disk, a node that it cannot connect
-	// to, or a partition that it has failed to lead in the last ten minutes. A node that did not answer has
-	// a problem only if it has reported that its stores do not open.
-	Problems []string
-	// Withheld says which orchestrators the node does not run because of preflight, and why.
-	Withheld []string
-	// DiskFree and DiskSize are the free bytes on the disk of the data directory, and its size; 0
-	// if that is not known.
-	DiskFree, DiskSize uint64
-	// DiskLow is set if little is free. If a majority of a partition's nodes is like this, clients
-	// can start nothing new there.
-	DiskLow bool
-	// DiskFull is set if nearly nothing is free. Then nothing runs there.
-	DiskFull bool
-	// DamagedFiles are the files in which the node has found damage. Problems names the repair.
-	DamagedFiles []string
-}
-
-// PartitionDescription describes a partition, or the system group (ID 0, no
-// slots).
-type PartitionDescription struct {
-	ID    uint32
-	Slots []SlotRange
-	// Leader is empty where none is known.
-	Leader    string
-	Preferred string
-	Epoch     uint64
-	Replicas  []ReplicaDescription
-}
-
-// ReplicaDescription describes a replica of a partition.
-type ReplicaDescription struct {
-	Node string
-	// ServerID is the replica's Raft identity.
-	ServerID string
-	// Voter is false while the replica catches up.
-	Voter bool
-	// Applied is the newest applied log index; 0 where the node did not answer.
-	Applied uint64
-	// Reachable is false where the node did not answer, or does not run this replica.
-	Reachable bool
-	// Damage says why the node does not run the replica.
-	Damage string
-	// CatchUp is the zero value unless the replica is far behind its leader.
-	CatchUp raftlog.CatchUp
-}
-
-// SlotRange is the slots First to Last, both included.
-type SlotRange = layout.SlotRange
-
 // Describe describes the cluster. It fails only while this node knows no layout.
-func (ad *Admin) Describe(ctx context.Context) (Description, error) {
+func (ad *Admin) Describe(ctx context.Context) (api.Cluster, error) {
 	d, _, err := ad.describeWithInfo(ctx)
 	return d, err
 }
 
 // describeWithInfo also returns what the nodes have said.
-func (ad *Admin) describeWithInfo(ctx context.Context) (Description, map[peer.NodeID]*local.NodeInfo, error) {
+func (ad *Admin) describeWithInfo(ctx context.Context) (api.Cluster, map[peer.NodeID]*local.NodeInfo, error) {
 	l := ad.layouts.Current()
 	if l == nil {
-		return Description{}, nil, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
+		return api.Cluster{}, nil, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
 	}
 	members := ad.members.Members()
 	told := ad.askAll(ctx)
-	d := Description{ClusterID: l.Cluster, Layout: l.Version, Self: string(ad.self), FormatLevel: l.FormatLevel, LastBackup: l.LastBackup, Paused: l.Paused}
+	d := api.Cluster{ID: l.Cluster, Layout: l.Version, Self: string(ad.self), FormatLevel: l.FormatLevel, LastBackup: l.LastBackup.UTC(), Paused: l.Paused}
 	d.Freezing, d.Frozen = l.Freeze.Stage.Freezing(), l.Freeze.Stage == freeze.Frozen
 	for _, node := range l.Nodes {
 		described := describeNode(node, members, told[node.Name])
@@ -192,8 +77,8 @@ func (ad *Admin) describeWithInfo(ctx context.Context) (Description, map[peer.No
 		}
 		d.Nodes = append(d.Nodes, described)
 	}
-	d.findUpgrade()
-	d.findDrains(l, told, ad.access.Sees(ctx, "*"))
+	findUpgrade(&d)
+	findDrains(&d, l, told, ad.access.Sees(ctx, "*"))
 	for _, g := range l.Groups() {
 		d.Partitions = append(d.Partitions, describePartition(l, g, told))
 	}
@@ -201,19 +86,19 @@ func (ad *Admin) describeWithInfo(ctx context.Context) (Description, map[peer.No
 }
 
 // describeNode combines what the layout, gossip and the node itself say. info is nil if the node did not answer.
-func describeNode(node layout.Node, members []gossip.Member, info *local.NodeInfo) NodeDescription {
-	d := NodeDescription{
-		Name: string(node.Name), State: NodeDead,
-		APIAddr: node.APIAddr, PeerAddr: node.PeerAddr, GossipAddr: node.GossipAddr,
+func describeNode(node layout.Node, members []gossip.Member, info *local.NodeInfo) api.Node {
+	d := api.Node{
+		Name: string(node.Name), State: api.NodeDead,
+		APIAddress: node.APIAddr, PeerAddress: node.PeerAddr, GossipAddress: node.GossipAddr,
 	}
 	for _, m := range members {
 		if m.Name != node.Name {
 			continue
 		}
-		d.State, d.APIAddr, d.PeerAddr, d.GossipAddr = NodeAlive, m.APIAddr, m.PeerAddr, m.GossipAddr
+		d.State, d.APIAddress, d.PeerAddress, d.GossipAddress = api.NodeAlive, m.APIAddr, m.PeerAddr, m.GossipAddr
 		d.FormatLevel = m.FormatLevel
 		if m.Leaving {
-			d.State = NodeLeaving
+			d.State = api.NodeLeaving
 		}
 	}
 	if info != nil {
@@ -228,23 +113,25 @@ func describeNode(node layout.Node, members []gossip.Member, info *local.NodeInf
 }
 
 // addDamage notes that a node does not run its replica. The other nodes may not know of it.
-func (d *PartitionDescription) addDamage(node, reason string) {
-	i := slices.IndexFunc(d.Replicas, func(r ReplicaDescription) bool { return r.Node == node && !r.Reachable })
+func addDamage(d *api.Partition, node, reason string) {
+	i := slices.IndexFunc(d.Replicas, func(r api.Replica) bool { return r.Node == node && !r.Reachable })
 	if i < 0 {
 		i = len(d.Replicas)
-		d.Replicas = append(d.Replicas, ReplicaDescription{Node: node, Voter: d.Leader == ""})
+		d.Replicas = append(d.Replicas, api.Replica{Node: node, Voter: d.Leader == ""})
 	}
-	d.Replicas[i].Damage, d.Replicas[i].CatchUp = reason, raftlog.CatchUp{}
+	d.Replicas[i].Damage, d.Replicas[i].CatchUp = reason, api.CatchUp{}
 }
 
 // describePartition combines what the replicas of a group say. If two say that they lead, the
 // one with the newer term does.
-func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.NodeInfo) PartitionDescription {
+func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.NodeInfo) api.Partition {
 	p, _ := l.Group(g)
-	d := PartitionDescription{ID: g, Preferred: string(p.Preferred)}
+	d := api.Partition{ID: g, Preferred: string(p.Preferred), Slots: []api.SlotRange{}, Replicas: []api.Replica{}}
 	for _, x := range l.Partitions {
-		if x.ID == g {
-			d.Slots = x.Slots
+		for _, r := range x.Slots {
+			if x.ID == g {
+				d.Slots = append(d.Slots, api.SlotRange{First: uint32(r.First), Last: uint32(r.Last)})
+			}
 		}
 	}
 	var leading, newest *local.ReplicaInfo
@@ -274,17 +161,17 @@ func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.N
 	}
 	for _, s := range newest.Servers {
 		r, ok := found[s.ID]
-		d.Replicas = append(d.Replicas, ReplicaDescription{
-			Node: string(s.ID.Node()), ServerID: string(s.ID), Voter: s.Voter, Applied: r.Applied, Reachable: ok, CatchUp: newest.CatchingUp[s.ID],
+		d.Replicas = append(d.Replicas, api.Replica{
+			Node: string(s.ID.Node()), ServerID: string(s.ID), Voter: s.Voter, Applied: r.Applied, Reachable: ok, CatchUp: api.CatchUp(newest.CatchingUp[s.ID]),
 		})
 	}
 	for node, info := range told {
 		// A replica that should not be there needs no repair.
 		if info != nil && info.Damaged[g] != "" && slices.Contains(p.Replicas, node) {
-			d.addDamage(string(node), info.Damaged[g])
+			addDamage(&d, string(node), info.Damaged[g])
 		}
 	}
-	slices.SortFunc(d.Replicas, func(a, b ReplicaDescription) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(d.Replicas, func(a, b api.Replica) int { return strings.Compare(a.Node, b.Node) })
 	return d
 }
 

@@ -19,7 +19,7 @@ var ErrDrainRefused = api.Errorf(api.CodeRefused, "drain refused")
 
 // DrainNode gives a node no new work, until [Admin.UndoDrain] or its removal. The node hands its leaderships over,
 // and keeps its replicas. DrainNode returns when the mark is committed, with the version of a layout that has it.
-// [NodeDescription].DrainWaitsFor says what the node still does.
+// [api.Node].DrainWaitsFor says what the node still does.
 // Errors: [ErrNoNode], [ErrDrainRefused], [rpc.ErrUnavailable].
 func (ad *Admin) DrainNode(ctx context.Context, name string) (version uint64, err error) {
 	return ad.setDrain(ctx, name, false)
@@ -32,8 +32,8 @@ func (ad *Admin) UndoDrain(ctx context.Context, name string) (version uint64, er
 
 // setDrain marks a node as drained, or removes the mark.
 func (ad *Admin) setDrain(ctx context.Context, name string, undo bool) (version uint64, err error) {
-	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
-		return ad.setDrainAt(ctx, to, d.ClusterID, peer.NodeID(name), undo)
+	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) error {
+		return ad.setDrainAt(ctx, to, d.ID, peer.NodeID(name), undo)
 	})
 	if err != nil {
 		return 0, err
@@ -82,12 +82,12 @@ func (ad *Admin) checkDrain(name peer.NodeID, undo bool) error {
 }
 
 // findDrains notes which nodes are drained, and what they still do. Only with named set does it name activities.
-func (d *Description) findDrains(l *layout.Layout, told map[peer.NodeID]*local.NodeInfo, named bool) {
+func findDrains(d *api.Cluster, l *layout.Layout, told map[peer.NodeID]*local.NodeInfo, named bool) {
 	for i := range d.Nodes {
 		node := &d.Nodes[i]
 		switch node.Drained = l.IsDrained(peer.NodeID(node.Name)); {
 		case !node.Drained:
-		case node.State != NodeDead:
+		case node.State != api.NodeDead:
 			node.DrainWaitsFor = drainWaitsFor(peer.NodeID(node.Name), l, told, named)
 		case !anyLeadsSystem(told):
 			node.DrainWaitsFor = []string{fmt.Sprintf("%s cannot tell whether %s is down, because it reaches no leader of the system group", d.Self, node.Name)}

@@ -71,8 +71,8 @@ func (ad *Admin) ThawCluster(ctx context.Context) error {
 
 // setFreeze begins or ends a freeze, and tells the partitions.
 func (ad *Admin) setFreeze(ctx context.Context, thaw bool) (version uint64, err error) {
-	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) (err error) {
-		if err = ad.control.AskToFreeze(ctx, to, d.ClusterID, thaw); err == nil {
+	err = ad.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) (err error) {
+		if err = ad.control.AskToFreeze(ctx, to, d.ID, thaw); err == nil {
 			err = ad.control.Joiner.FetchLayout(ctx, to)
 		}
 		if err != nil {

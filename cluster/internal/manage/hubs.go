@@ -51,29 +51,25 @@ type Hubs struct {
 // ErrHubRefused: of [Hubs.SetTaskHub]: too many task hubs have settings, or this one is being deleted.
 var ErrHubRefused = api.Errorf(api.CodeRefused, "settings refused")
 
-// TaskHub describes a task hub. Without a name, it stands for all that have no settings of their own.
-type TaskHub struct {
-	Name     history.TaskHub
-	Own      bool // it has settings of its own
-	Settings history.HubSettings
-	leader.HubCount
-}
-
 // TaskHub returns a task hub. Errors: ErrUnavailable.
-func (hs *Hubs) TaskHub(ctx context.Context, name history.TaskHub) (TaskHub, error) {
+func (hs *Hubs) TaskHub(ctx context.Context, name history.TaskHub) (api.TaskHub, error) {
 	_ = hs.admin.fetchNewestLayout(ctx) // without a leader, nobody can change settings, and those here must do
 	l := hs.layouts.Current()
 	if l == nil {
-		return TaskHub{}, fmt.Errorf("read task hub %q: %w: %w", name, rpc.ErrUnavailable, rpc.ErrNotReady)
+		return api.TaskHub{}, fmt.Errorf("read task hub %q: %w: %w", name, rpc.ErrUnavailable, rpc.ErrNotReady)
 	}
 	counts, err := hs.router.CountHubs(ctx, l, name)
+	return hs.describeHub(l, name, counts[name]), err
+}
+
+func (hs *Hubs) describeHub(l *layout.Layout, name history.TaskHub, count api.HubCount) api.TaskHub {
 	_, own := l.Hubs[name]
-	return TaskHub{name, own, hs.layouts.Hub(name), counts[name]}, err
+	return api.TaskHub{Name: name, Own: own, Settings: hs.layouts.Hub(name), Open: count.Open, Ended: count.Ended, Bytes: count.Bytes}
 }
 
 // TaskHubs returns all task hubs that have orchestrations or settings of their own. The first one has
 // no name. Errors: ErrUnavailable.
-func (hs *Hubs) TaskHubs(ctx context.Context) ([]TaskHub, error) {
+func (hs *Hubs) TaskHubs(ctx context.Context) ([]api.TaskHub, error) {
 	_ = hs.admin.fetchNewestLayout(ctx) // as for TaskHub
 	l := hs.layouts.Current()
 	if l == nil {
@@ -89,10 +85,9 @@ func (hs *Hubs) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 		}
 	}
 	delete(counts, jobs.Hub) // clients cannot name it
-	hubs := []TaskHub{{Settings: l.OtherHubs}}
+	hubs := []api.TaskHub{{Settings: l.OtherHubs}}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		_, own := l.Hubs[name]
-		hubs = append(hubs, TaskHub{name, own, hs.layouts.Hub(name), counts[name]})
+		hubs = append(hubs, hs.describeHub(l, name, counts[name]))
 	}
 	return hubs, nil
 }
@@ -142,8 +137,8 @@ func (hs *Hubs) SetTaskHub(ctx context.Context, name history.TaskHub, settings *
 
 // changeHub asks the leader of the system group for a change of a task hub.
 func (hs *Hubs) changeHub(ctx context.Context, name history.TaskHub, ask func(to peer.NodeID, cluster string) error) error {
-	return hs.admin.atSystemLeader(ctx, func(to peer.NodeID, d Description) error {
-		if err := ask(to, d.ClusterID); errors.Is(err, leader.ErrFrozen) {
+	return hs.admin.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) error {
+		if err := ask(to, d.ID); errors.Is(err, leader.ErrFrozen) {
 			return fmt.Errorf("set task hub %q: %w", name, err)
 		} else if err != nil {
 			is := ErrHubRefused
@@ -165,7 +160,7 @@ func (hs *Hubs) changeHub(ctx context.Context, name history.TaskHub, ask func(to
 // the system group drops the settings.
 
 // DeleteTaskHub ends and deletes everything in a task hub. It returns when that is committed, and the
-// cluster does it afterwards. [TaskHub].Settings.Deleted is set until it is done. Errors: as for
+// cluster does it afterwards. [api.TaskHub].Settings.Deleted is set until it is done. Errors: as for
 // [Hubs.SetTaskHub].
 func (hs *Hubs) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
 	if name == "" {

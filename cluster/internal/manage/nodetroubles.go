@@ -5,13 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // preflightTroubles returns a group for each name that nodes withhold because their check has failed. A rollout
 // stands still then, although other nodes do the work and no instance suffers.
-func preflightTroubles(d Description) (all []history.Trouble) {
+func preflightTroubles(d api.Cluster) (all []history.Trouble) {
 	for _, node := range d.Nodes {
 		for _, withheld := range node.Withheld {
 			quoted, why := reason.ReadNotPassed(withheld)
@@ -38,7 +39,7 @@ func preflightTroubles(d Description) (all []history.Trouble) {
 }
 
 // nodeProblems says what a person must repair on the nodes.
-func nodeProblems(d Description) (all []string) {
+func nodeProblems(d api.Cluster) (all []string) {
 	if d.Freezing || d.Frozen {
 		all = append(all, `the cluster is frozen until "reprise cluster thaw"`)
 	}
@@ -46,7 +47,7 @@ func nodeProblems(d Description) (all []string) {
 		all = append(all, `the cluster is paused until "reprise cluster resume"`)
 	}
 	for _, node := range d.Nodes {
-		if node.State == NodeDead {
+		if node.State == api.NodeDead {
 			all = append(all, fmt.Sprintf("node %s is down", node.Name))
 		}
 		if node.Release == "" && len(node.Problems) > 0 {

@@ -12,6 +12,13 @@ import (
 func (m *Rooms) bindOperations() api.Handlers {
 	h := api.Handlers{}
 	m.bindLimiters(h)
+	m.bindQueues(h)
+	m.bindSchedules(h)
+	m.bindHubs(h)
+	m.bindReleases(h)
+	m.bindCluster(h)
+	m.bindNodes(h)
+	m.bindRevocations(h)
 	return h
 }
 

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
@@ -17,7 +18,7 @@ import (
 
 // Histories returns what preflight reads of a task hub.
 func (dg *Diagnosis) Histories(hub history.TaskHub) rollout.Source {
-	return preflightSource{dg, []TaskHub{{Name: hub}}}
+	return preflightSource{dg, []api.TaskHub{{Name: hub}}}
 }
 
 // AllHistories returns what preflight reads of all task hubs, with the runs that their schedules will start.
@@ -32,7 +33,7 @@ func (dg *Diagnosis) AllHistories(ctx context.Context) (rollout.Source, error) {
 // preflightSource implements [replay.Source], [replay.ScheduleSource] and [replay.StateSource] for all task hubs.
 type preflightSource struct {
 	diagnosis *Diagnosis
-	hubs      []TaskHub
+	hubs      []api.TaskHub
 }
 
 // errListsIncomplete: see [InstancesList].Incomplete.
@@ -139,7 +140,7 @@ func (dg *Diagnosis) knowsVersion(ctx context.Context, work history.Work) (bool,
 	if slices.Contains(bound, work.Name+"@"+work.Version) {
 		return true, nil
 	}
-	for _, err := range (preflightSource{dg, []TaskHub{{Name: work.Hub}}}).List(ctx, history.Filter{Name: work.Name, Version: work.Version}) {
+	for _, err := range (preflightSource{dg, []api.TaskHub{{Name: work.Hub}}}).List(ctx, history.Filter{Name: work.Name, Version: work.Version}) {
 		return err == nil, err
 	}
 	return false, nil

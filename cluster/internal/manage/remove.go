@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -102,7 +103,7 @@ func (ad *Admin) revoke(ctx context.Context, r control.Revocation) (untold []str
 	if err := ad.prepareRevocation(ctx); err != nil {
 		return nil, err
 	}
-	err = ad.atSystemLeader(ctx, func(to peer.NodeID, _ Description) (err error) {
+	err = ad.atSystemLeader(ctx, func(to peer.NodeID, _ api.Cluster) (err error) {
 		untold, err = ad.control.Revoke(ctx, to, r)
 		return err
 	})
@@ -111,7 +112,7 @@ func (ad *Admin) revoke(ctx context.Context, r control.Revocation) (untold []str
 
 // prepareRevocation learns the newest layout.
 func (ad *Admin) prepareRevocation(ctx context.Context) error {
-	return ad.atSystemLeader(ctx, func(to peer.NodeID, _ Description) error {
+	return ad.atSystemLeader(ctx, func(to peer.NodeID, _ api.Cluster) error {
 		if err := ad.control.Joiner.FetchLayout(ctx, to); err != nil {
 			return fmt.Errorf("%w: read the layout from %s: %w", rpc.ErrUnavailable, to, err)
 		}
@@ -125,7 +126,7 @@ const failureDetectionTime = 5 * time.Second
 
 // describeSettled describes the cluster. People stop a node and remove it right after, so it first
 // waits until the cluster has adapted to that.
-func (ad *Admin) describeSettled(ctx context.Context, name peer.NodeID) (Description, error) {
+func (ad *Admin) describeSettled(ctx context.Context, name peer.NodeID) (api.Cluster, error) {
 	began := time.Now()
 	for deadline := began.Add(failureDetectionTime); ; {
 		changed, stops := ad.changed.Wait(), ad.isGoingDown(ctx, name)
@@ -133,7 +134,7 @@ func (ad *Admin) describeSettled(ctx context.Context, name peer.NodeID) (Descrip
 		if err != nil || ad.layouts.Current().HasRemoved(name) { // a repeated request has nothing to wait for
 			return d, err
 		}
-		unled := slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" })
+		unled := slices.ContainsFunc(d.Partitions, func(p api.Partition) bool { return p.Leader == "" })
 		if m, alive := ad.members.Get(name); alive && m.Leaving && time.Since(began) < ad.stopGrace {
 			deadline = time.Now().Add(failureDetectionTime) // it waits for its activities
 		}
@@ -162,12 +163,12 @@ func (ad *Admin) isGoingDown(ctx context.Context, name peer.NodeID) bool {
 }
 
 // checkRemoval says why a node cannot be removed.
-func checkRemoval(d Description, name string, force bool) error {
+func checkRemoval(d api.Cluster, name string, force bool) error {
 	var names []string
 	others := 0 // that are alive
 	for _, node := range d.Nodes {
 		names = append(names, node.Name)
-		if node.Name != name && node.State == NodeAlive {
+		if node.Name != name && node.State == api.NodeAlive {
 			others++
 		}
 	}
@@ -177,11 +178,11 @@ func checkRemoval(d Description, name string, force bool) error {
 		return fmt.Errorf("%w: %q; the nodes are %s", ErrNoNode, name, strings.Join(names, ", "))
 	case others == 0:
 		return fmt.Errorf("%w: no node except %s is alive and can take over its replicas", ErrRemovalRefused, name)
-	case !slices.ContainsFunc(d.Nodes, func(node NodeDescription) bool { return node.Name != name && !node.Drained }):
+	case !slices.ContainsFunc(d.Nodes, func(node api.Node) bool { return node.Name != name && !node.Drained }):
 		return fmt.Errorf("%w: all nodes except %s are drained; undo the drain of one first", ErrRemovalRefused, name)
-	case d.Nodes[i].State == NodeLeaving && !force:
+	case d.Nodes[i].State == api.NodeLeaving && !force:
 		return fmt.Errorf("%w: %s is still stopping; try again when its process has ended", ErrRemovalRefused, name)
-	case d.Nodes[i].State != NodeDead && !force:
+	case d.Nodes[i].State != api.NodeDead && !force:
 		return fmt.Errorf("%w: %s is alive; stop it first. Or force the removal: the node then ends by itself when other nodes have its replicas", ErrRemovalRefused, name)
 	}
 	// Without a leader, a group cannot move its replica away, and that may be the last good one.
@@ -212,7 +213,7 @@ func (ad *Admin) groupsOn(ctx context.Context, name peer.NodeID) ([]uint32, erro
 	for _, p := range d.Partitions {
 		switch {
 		case p.Leader == "" && (name != ad.self || ad.replicas.Get(p.ID) != nil), // it may be the last good one
-			slices.ContainsFunc(p.Replicas, func(r ReplicaDescription) bool { return r.Node == string(name) }):
+			slices.ContainsFunc(p.Replicas, func(r api.Replica) bool { return r.Node == string(name) }):
 			needed = append(needed, p.ID)
 		}
 	}

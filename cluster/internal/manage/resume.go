@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -20,12 +21,12 @@ func (ad *Admin) ResumeCluster(ctx context.Context) error {
 	if err != nil || !d.Paused { // a pause never begins again, so an old layout cannot be wrong about this
 		return err
 	}
-	return ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return ad.resumeAt(ctx, to, d) })
+	return ad.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) error { return ad.resumeAt(ctx, to, d) })
 }
 
 // resumeAt asks the leader of the system group to end the pause, and then tells all nodes.
-func (ad *Admin) resumeAt(ctx context.Context, to peer.NodeID, d Description) error {
-	if err := ad.control.AskToResume(ctx, to, d.ClusterID); err != nil {
+func (ad *Admin) resumeAt(ctx context.Context, to peer.NodeID, d api.Cluster) error {
+	if err := ad.control.AskToResume(ctx, to, d.ID); err != nil {
 		return fmt.Errorf("%w: resume the cluster by way of %s: %w", rpc.ErrUnavailable, to, err)
 	}
 	ad.log.Info("resumed the cluster")
@@ -34,11 +35,11 @@ func (ad *Admin) resumeAt(ctx context.Context, to peer.NodeID, d Description) er
 	defer cancel()
 	var told sync.WaitGroup
 	for _, node := range d.Nodes {
-		if node.State == NodeDead {
+		if node.State == api.NodeDead {
 			continue
 		}
 		told.Go(func() {
-			if err := ad.control.TellResumed(ctx, peer.NodeID(node.Name), to, d.ClusterID); err != nil {
+			if err := ad.control.TellResumed(ctx, peer.NodeID(node.Name), to, d.ID); err != nil {
 				ad.log.Warn("could not tell a node that the cluster was resumed; it learns that by gossip", "peer", node.Name, "error", err)
 			}
 		})

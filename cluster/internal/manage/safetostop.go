@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -23,41 +24,26 @@ const (
 	CatchUpPause   = 100 * time.Millisecond
 )
 
-// StopCost says what the cluster would lose if a node stopped now, one sentence in each string.
-type StopCost struct {
-	// Partitions are about partitions that would stop, or would have no complete copy of their data.
-	Partitions []string
-	// Code is what only this node can run. Instances that need it would wait.
-	Code []string
-	// Activities and AtMostOnce name the attempts that the stop cuts off unless they end within cluster.Config.StopGrace.
-	// The former would run again, and the latter would fail. A busy node always has some, so they are not
-	// among the [StopCost.Reasons].
-	Activities, AtMostOnce []string
-}
-
-// Reasons returns all reasons not to stop the node; none if it is safe.
-func (c StopCost) Reasons() []string { return slices.Concat(c.Partitions, c.Code) }
-
 // SafeToStop returns what the cluster would lose if a node stopped now. Two nodes must not be
 // stopped with answers from the same moment; ask [Admin.SafeToStopNodes] for that. Errors: [ErrNoNode], [rpc.ErrUnavailable].
-func (ad *Admin) SafeToStop(ctx context.Context, node string) (StopCost, error) {
+func (ad *Admin) SafeToStop(ctx context.Context, node string) (api.StopCost, error) {
 	return ad.SafeToStopNodes(ctx, node)
 }
 
 // SafeToStopNodes is [Admin.SafeToStop] for nodes that stop at the same time.
-func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (StopCost, error) {
+func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (api.StopCost, error) {
 	l := ad.layouts.Current()
 	if l == nil {
-		return StopCost{}, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
+		return api.StopCost{}, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
 	}
 	if len(nodes) == 0 {
-		return StopCost{}, fmt.Errorf("%w: the list of nodes is empty", ErrNoNode)
+		return api.StopCost{}, fmt.Errorf("%w: the list of nodes is empty", ErrNoNode)
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	c := stopCheck{groups: l.Groups(), orders: l.Replace, leaders: make(map[uint32]local.ReplicaInfo)}
 	for _, node := range nodes {
 		if _, ok := l.Node(peer.NodeID(node)); !ok {
-			return StopCost{}, fmt.Errorf("%w: %q; the cluster has %v", ErrNoNode, node, l.Names())
+			return api.StopCost{}, fmt.Errorf("%w: %q; the cluster has %v", ErrNoNode, node, l.Names())
 		}
 		c.nodes = append(c.nodes, peer.NodeID(node))
 	}
@@ -66,7 +52,7 @@ func (ad *Admin) SafeToStopNodes(ctx context.Context, nodes ...string) (StopCost
 		// What the replicas say now is compared with what their leaders said before.
 		told := ad.askAll(ctx)
 		if ctx.Err() != nil { // some had no time to answer
-			return StopCost{}, fmt.Errorf("ask all nodes: %w", ctx.Err())
+			return api.StopCost{}, fmt.Errorf("ask all nodes: %w", ctx.Err())
 		}
 		all := maps.Clone(told) // also of those that are stopping
 		c.stopping = nil
@@ -127,14 +113,14 @@ func (c *stopCheck) learn(told map[peer.NodeID]*local.NodeInfo) {
 }
 
 // cost returns what the partitions would lose, by what the nodes say that will be left.
-func (c *stopCheck) cost(told map[peer.NodeID]*local.NodeInfo) StopCost {
+func (c *stopCheck) cost(told map[peer.NodeID]*local.NodeInfo) api.StopCost {
 	because := make(map[string][]uint32)
 	for _, g := range c.groups {
 		if why := c.costOf(g, told); why != "" {
 			because[why] = append(because[why], g)
 		}
 	}
-	var cost StopCost
+	var cost api.StopCost
 	for _, why := range slices.SortedFunc(maps.Keys(because), func(a, b string) int { return int(because[a][0]) - int(because[b][0]) }) {
 		cost.Partitions = append(cost.Partitions, local.GroupNames(because[why])+" "+why)
 	}
@@ -236,10 +222,10 @@ func functionsOf(info *local.NodeInfo) (all []boundFunction) {
 
 // SafeToStopZone is [Admin.SafeToStopNodes] for all nodes of a zone. Errors: [ErrNoNode] if the zone has
 // none, [rpc.ErrUnavailable].
-func (ad *Admin) SafeToStopZone(ctx context.Context, zone string) (StopCost, error) {
+func (ad *Admin) SafeToStopZone(ctx context.Context, zone string) (api.StopCost, error) {
 	l := ad.layouts.Current()
 	if l == nil {
-		return StopCost{}, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
+		return api.StopCost{}, fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
 	}
 	nodes := make(map[string][]string)
 	var unsure []string
@@ -252,9 +238,9 @@ func (ad *Admin) SafeToStopZone(ctx context.Context, zone string) (StopCost, err
 	}
 	switch {
 	case len(nodes) == 0:
-		return StopCost{}, fmt.Errorf("%w in zone %q; no node has a zone", ErrNoNode, zone)
+		return api.StopCost{}, fmt.Errorf("%w in zone %q; no node has a zone", ErrNoNode, zone)
 	case len(nodes[zone]) == 0:
-		return StopCost{}, fmt.Errorf("%w in zone %q; the zones are %s", ErrNoNode, zone, strings.Join(slices.Sorted(maps.Keys(nodes)), ", "))
+		return api.StopCost{}, fmt.Errorf("%w in zone %q; the zones are %s", ErrNoNode, zone, strings.Join(slices.Sorted(maps.Keys(nodes)), ", "))
 	}
 	cost, err := ad.SafeToStopNodes(ctx, nodes[zone]...)
 	if err == nil {

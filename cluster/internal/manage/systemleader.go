@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -19,7 +20,7 @@ const (
 
 // atSystemLeader calls ask with the leader of the system group, and again while the leadership moves, which it also
 // does in a healthy cluster. So it must be safe to repeat ask. Errors: those of ask, and ErrUnavailable.
-func (ad *Admin) atSystemLeader(ctx context.Context, ask func(to peer.NodeID, d Description) error) error {
+func (ad *Admin) atSystemLeader(ctx context.Context, ask func(to peer.NodeID, d api.Cluster) error) error {
 	for deadline := time.Now().Add(systemLeaderTimeout); ; {
 		d, err := ad.Describe(ctx)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -30,7 +31,7 @@ func (ad *Admin) UpgradeCluster(ctx context.Context) (int, error) {
 		return 0, fmt.Errorf("%w: the cluster has format level %d, and not all nodes support level %d: %s; start them with the newer release, or remove them", ErrUpgradeRefused, d.FormatLevel, d.NextFormatLevel, strings.Join(d.UpgradeWaitsFor, ", "))
 	}
 	for level := d.FormatLevel + 1; level <= d.NextFormatLevel; level++ {
-		err := ad.atSystemLeader(ctx, func(to peer.NodeID, d Description) error { return ad.askToRaise(ctx, to, d.ClusterID, level) })
+		err := ad.atSystemLeader(ctx, func(to peer.NodeID, d api.Cluster) error { return ad.askToRaise(ctx, to, d.ID, level) })
 		if err != nil {
 			return 0, err
 		}
@@ -57,7 +58,7 @@ func (ad *Admin) askToRaise(ctx context.Context, to peer.NodeID, cluster string,
 }
 
 // findUpgrade finds out whether the format level can rise, and what it waits for.
-func (d *Description) findUpgrade() {
+func findUpgrade(d *api.Cluster) {
 	var known []int
 	for _, n := range d.Nodes {
 		known = append(known, n.FormatLevel)
@@ -68,7 +69,7 @@ func (d *Description) findUpgrade() {
 	d.NextFormatLevel = max(slices.Min(known), d.FormatLevel+1)
 	for _, n := range d.Nodes {
 		switch {
-		case n.State != NodeAlive:
+		case n.State != api.NodeAlive:
 			d.UpgradeWaitsFor = append(d.UpgradeWaitsFor, fmt.Sprintf("%s is %s", n.Name, n.State))
 		case n.FormatLevel < d.NextFormatLevel && n.Release == "": // gossip tells the level, but not the release
 			d.UpgradeWaitsFor = append(d.UpgradeWaitsFor, fmt.Sprintf("%s runs an older release, and does not answer", n.Name))

@@ -97,8 +97,8 @@ func (w *testCluster) oneCluster() {
 		return len(d.Partitions) == 5
 	})
 	for name, n := range w.nodes {
-		if got := n.Data.Record().Cluster; got != d.ClusterID {
-			w.t.Errorf("%s is in cluster %s, others in %s", name, got, d.ClusterID)
+		if got := n.Data.Record().Cluster; got != d.ID {
+			w.t.Errorf("%s is in cluster %s, others in %s", name, got, d.ID)
 		}
 		if err := w.fatal[name]; err != nil {
 			w.t.Errorf("%s ended: %v", name, err)

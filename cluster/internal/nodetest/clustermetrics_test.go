@@ -68,7 +68,7 @@ func TestLastBackupIsRecorded(t *testing.T) {
 		a := w.start("a", 1)
 		w.ready()
 		d := w.eventually(a, "the system group has a leader", func(d cluster.Description) bool { return d.Partitions[0].Leader != "" })
-		if err := a.RecordBackup(w.within(time.Minute), d.ClusterID); err != nil {
+		if err := a.RecordBackup(w.within(time.Minute), d.ID); err != nil {
 			t.Fatal(err)
 		}
 		if after, err := a.Describe(w.within(time.Minute)); err != nil || !d.LastBackup.IsZero() || after.LastBackup.IsZero() {

@@ -62,7 +62,7 @@ func TestCreateOnRequest(t *testing.T) {
 		w.haveNoCluster() // the request has ended
 		first := w.create("c", 3)
 		w.haveCluster(first.ClusterID)
-		if again := w.create("a", 5); !first.Proposed || again != (cluster.Creation{ClusterID: first.ClusterID}) {
+		if again := w.create("a", 5); !first.Created || again != (cluster.Creation{ClusterID: first.ClusterID}) {
 			t.Errorf("first %+v, then %+v", first, again)
 		}
 

@@ -288,7 +288,7 @@ func TestLateDrop(t *testing.T) {
 		if err := group.RemoveServer(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		drop := local.ReplicaRequest{Cluster: d.ClusterID, Group: g, Server: id, After: group.Stats().LastIndex}
+		drop := local.ReplicaRequest{Cluster: d.ID, Group: g, Server: id, After: group.Stats().LastIndex}
 		w.eventually(leads, "it votes again", func(d cluster.Description) bool { return allVote(d, 3) })
 		if _, err := leads.RPC.Call(t.Context(), follower.self, local.MethodDrop, route.MustJSON(drop)); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,7 @@ func TestPurgeTreeThroughACrash(t *testing.T) {
 			}
 		}
 		if hub, err := a.TaskHub(w.within(time.Minute), "default"); err != nil || hub.Open+hub.Ended != 0 {
-			t.Errorf("something is left: %+v, %v", hub.HubCount, err)
+			t.Errorf("something is left: %+v, %v", hub, err)
 		}
 	})
 }

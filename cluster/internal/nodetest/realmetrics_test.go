@@ -97,7 +97,7 @@ func (w *testCluster) countedEverywhere() string {
 	for _, n := range w.nodes {
 		w.until("the leaders have counted their rows", func() bool { _, ok := gathered(w.t, n)["reprise_instances_parked"]; return ok })
 	}
-	return d.ClusterID
+	return d.ID
 }
 
 // addFlowControl creates so many queues and limiters that each node owns some.

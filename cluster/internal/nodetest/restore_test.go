@@ -61,9 +61,9 @@ func (w *testCluster) restore(name string, backup cluster.RestoreSource) *testNo
 	}
 	n := w.start(name, 1)
 	w.ready()
-	d := w.eventually(n, "the layout has the addresses of the node", func(d cluster.Description) bool { return d.Nodes[0].APIAddr == name+":1" })
-	if d.ClusterID != restored.Cluster {
-		w.t.Errorf("the new cluster is %s, not %s", d.ClusterID, restored.Cluster)
+	d := w.eventually(n, "the layout has the addresses of the node", func(d cluster.Description) bool { return d.Nodes[0].APIAddress == name+":1" })
+	if d.ID != restored.Cluster {
+		w.t.Errorf("the new cluster is %s, not %s", d.ID, restored.Cluster)
 	}
 	return n
 }

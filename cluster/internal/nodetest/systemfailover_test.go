@@ -17,7 +17,7 @@ func TestChangesWaitForTheNextSystemLeader(t *testing.T) {
 			return n.WithdrawRelease(ctx, "shop", "v2", false)
 		},
 		"record a backup": func(ctx context.Context, n *testNode, d cluster.Description) error {
-			return n.RecordBackup(ctx, d.ClusterID)
+			return n.RecordBackup(ctx, d.ID)
 		},
 		"freeze": func(ctx context.Context, n *testNode, _ cluster.Description) error {
 			_, err := n.BeginFreeze(ctx)

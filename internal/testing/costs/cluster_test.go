@@ -156,7 +156,7 @@ func (c *testCluster) newID(p cluster.PartitionDescription) history.InstanceID {
 		c.lastID++
 		id := history.InstanceID(fmt.Sprintf("%032d", c.lastID)) // as long as those that a client makes
 		slot := history.SlotOf(history.DefaultTaskHub, id)
-		if slices.ContainsFunc(p.Slots, func(r cluster.SlotRange) bool { return r.First <= slot && slot <= r.Last }) {
+		if slices.ContainsFunc(p.Slots, func(r client.SlotRange) bool { return r.First <= uint32(slot) && uint32(slot) <= r.Last }) {
 			return id
 		}
 	}

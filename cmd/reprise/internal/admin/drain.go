@@ -101,11 +101,11 @@ func outcomeOfDrain(ctx context.Context, c *client.Client, node string) (string,
 func stateOf(n client.Node) string {
 	switch {
 	case len(n.DrainWaitsFor) > 0:
-		return n.State + ",draining"
+		return string(n.State) + ",draining"
 	case n.Drained:
-		return n.State + ",drained"
+		return string(n.State) + ",drained"
 	}
-	return n.State
+	return string(n.State)
 }
 
 // printDrains says which nodes are drained, and what they still do.

@@ -1,4 +1,4 @@
-package client
+package api
 
 import (
 	"strings"
@@ -31,7 +31,7 @@ func TestSurvival(t *testing.T) {
 			}
 			d.Partitions = append(d.Partitions, p)
 		}
-		d.Losses = d.losses()
+		d = d.WithLosses()
 		if got := strings.Join(d.Survival(), " "); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
@@ -43,7 +43,7 @@ func TestSurvivalWhileANodeStops(t *testing.T) {
 	for _, n := range d.Nodes {
 		d.Partitions[0].Replicas = append(d.Partitions[0].Replicas, Replica{Node: n.Name, Voter: true, Reachable: true})
 	}
-	d.Losses = d.losses()
+	d = d.WithLosses()
 	if got := strings.Join(d.Survival(), " "); got != "The cluster survives the loss of node 1. Partitions would stop with the loss of node 2 or 3." {
 		t.Error(got)
 	}
