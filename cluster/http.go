@@ -147,7 +147,7 @@ const consolePath = "/console"
 // openConsole makes the console, if the node has one. That happens before the HTTP port opens: a page
 // that reconnects to a node must never be told that there is no console.
 func (n *Node) openConsole() error {
-	n.rpc.Handle(methodSignOut, n.handleSignOut) // a program's own pages can have sessions, too
+	methodSignOut.Handle(n.rpc, n.handleSignOut) // a program's own pages can have sessions, too
 	if n.cfg.Console == nil {
 		return nil
 	}

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -51,7 +49,7 @@ func (p activityPeers) Isolated() bool {
 	return l == nil || len(p.Members.Members()) < 2 && !slices.Equal(l.System.Voters(), []peer.NodeID{p.self})
 }
 
-const methodInfo = peer.Method("cluster/info")
+var methodInfo = rpc.Declare[rpc.None, local.NodeInfo]("cluster/info", rpc.JSON)
 
 // info returns what this node says of itself when it is asked.
 func (n *Node) info() local.NodeInfo {
@@ -97,15 +95,7 @@ func (n *Node) askInfo(ctx context.Context, to peer.NodeID) (local.NodeInfo, err
 }
 
 func askInfo(ctx context.Context, r *rpc.Endpoint, to peer.NodeID) (local.NodeInfo, error) {
-	answer, err := r.Call(ctx, to, methodInfo, nil)
-	if err != nil {
-		return local.NodeInfo{}, err
-	}
-	var info local.NodeInfo
-	if err := json.Unmarshal(answer, &info); err != nil {
-		return local.NodeInfo{}, fmt.Errorf("decode information of %s: %w", to, err)
-	}
-	return info, nil
+	return methodInfo.Call(ctx, r, to, nil)
 }
 
 // askAll asks all members about themselves. Those that do not answer in time are missing in the

@@ -433,10 +433,10 @@ func (n *Node) connect() {
 // handle sets what this node answers to others.
 func (n *Node) handle() {
 	r := n.rpc
-	r.Handle(methodInfo, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return route.MustJSON(n.info()), nil })
-	r.Handle(methodUnopened, n.repair.handleUnopened)
+	methodInfo.Handle(r, func(context.Context, peer.NodeID, rpc.None) (local.NodeInfo, error) { return n.info(), nil })
+	methodUnopened.Handle(r, n.repair.handleUnopened)
 	n.feed.Serve()
-	r.Handle(admission.Method, n.admission.Handle)
+	n.admission.Serve()
 	n.replicas.Serve(r)
 	n.control.Serve()
 	n.messages.Serve()

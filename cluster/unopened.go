@@ -2,14 +2,12 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -18,11 +16,10 @@ import (
 // A node whose stores do not open tells the others before it exits. They store the report, because systemd
 // does not start the node again, and because a recovery reads only their disks.
 
-const (
-	methodUnopened = peer.Method("cluster/unopened")
-	// maxUnopenedBytes bounds the error in a report. Pebble may list every table that it misses.
-	maxUnopenedBytes = 2000
-)
+var methodUnopened = rpc.Declare[local.Unopened, rpc.None]("cluster/unopened", rpc.JSON)
+
+// maxUnopenedBytes bounds the error in a report. Pebble may list every table that it misses.
+const maxUnopenedBytes = 2000
 
 // reportUnopened tells the other nodes that damage has ended this start.
 func (sr *storeRepair) reportUnopened(ctx context.Context, cause error) {
@@ -35,10 +32,10 @@ func (sr *storeRepair) reportUnopened(ctx context.Context, cause error) {
 	if len(text) > maxUnopenedBytes {
 		text = history.Shorten(text, maxUnopenedBytes) + "; its log has the rest, and the repair"
 	}
-	report := route.MustJSON(local.Unopened{Cluster: record.Cluster, Process: sr.process, Error: text})
+	report := local.Unopened{Cluster: record.Cluster, Process: sr.process, Error: text}
 	others := slices.DeleteFunc(record.Layout.Names(), func(name peer.NodeID) bool { return name == sr.self })
-	askEach(ctx, others, func(ctx context.Context, to peer.NodeID) ([]byte, error) {
-		answer, err := sr.startRPC.Call(ctx, to, methodUnopened, report)
+	askEach(ctx, others, func(ctx context.Context, to peer.NodeID) (rpc.None, error) {
+		answer, err := methodUnopened.Call(ctx, sr.startRPC, to, report)
 		if err != nil {
 			sr.log.Warn("could not report the damage to another node", "peer", to, "error", err)
 		}
@@ -46,11 +43,7 @@ func (sr *storeRepair) reportUnopened(ctx context.Context, cause error) {
 	})
 }
 
-func (sr *storeRepair) handleUnopened(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var report local.Unopened
-	if err := json.Unmarshal(body, &report); err != nil {
-		return nil, fmt.Errorf("decode report of damage: %w", err)
-	}
+func (sr *storeRepair) handleUnopened(_ context.Context, from peer.NodeID, report local.Unopened) (rpc.None, error) {
 	l := sr.layouts.Newest()
 	if l == nil {
 		return nil, rpc.ErrNotReady

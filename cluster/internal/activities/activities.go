@@ -156,19 +156,19 @@ func New(cfg Config) (*Dispatcher, *Runner) {
 func (d *Dispatcher) Serve() {
 	r, w := d.cfg.RPC, d.runner
 	r.Handle(methodRun, w.handleRun)
-	r.Handle(methodCancel, w.handleCancel)
-	r.Handle(methodSurvey, w.handleSurvey)
-	r.Handle(methodClaims, w.handleClaims)
-	r.Handle(methodMissing, w.handleMissing)
-	r.Handle(methodShares, w.handleShares)
-	r.Handle(methodBorrow, w.handleBorrow)
-	r.Handle(methodRunning, w.handleRunning)
-	r.Handle(methodLeaving, d.handleLeaving)
+	methodCancel.Handle(r, w.handleCancel)
+	methodSurvey.Handle(r, w.handleSurvey)
+	methodClaims.Handle(r, w.handleClaims)
+	methodMissing.Handle(r, w.handleMissing)
+	methodShares.Handle(r, w.handleShares)
+	methodBorrow.Handle(r, w.handleBorrow)
+	methodRunning.Handle(r, w.handleRunning)
+	methodLeaving.Handle(r, d.handleLeaving)
 	r.Handle(methodResults, d.handleResults)
-	r.Handle(methodHeartbeats, d.handleHeartbeats)
-	r.Handle(methodWrites, d.handleWrites)
-	r.Handle(methodTraces, d.Functions.handleTraces)
-	r.Handle(methodRoom, d.handleRoom)
+	methodHeartbeats.Handle(r, d.handleHeartbeats)
+	methodWrites.Handle(r, d.handleWrites)
+	methodTraces.Handle(r, d.Functions.handleTraces)
+	methodRoom.Handle(r, d.handleRoom)
 }
 
 // Start starts what a runner does all the time, until the node stops.

@@ -2,12 +2,10 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -108,16 +106,7 @@ func (d *Dispatcher) askMissing(node peer.NodeID, ids []leader.AttemptID) (gone 
 	if node == d.cfg.Self {
 		return d.runner.missing(ids), nil
 	}
-	body, err := msgpack.Marshal(ids)
-	if err != nil {
-		return nil, fmt.Errorf("encode attempts: %w", err)
-	}
-	b, err := d.cfg.insist(node, methodMissing, body)
-	if err != nil {
-		return nil, err
-	}
-	err = msgpack.Unmarshal(b, &gone)
-	return gone, err
+	return methodMissing.Call(d.cfg.Ctx, rpc.CallerFunc(d.cfg.insist), node, ids)
 }
 
 // surveyNode asks one node until it answers, is gone, or ctx is done.
@@ -125,18 +114,10 @@ func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition
 	if node == d.cfg.Self {
 		return d.runner.answerSurvey(d.cfg.Self, partition, epoch)
 	}
-	body, err := msgpack.Marshal(surveyRequest{partition, epoch})
-	if err != nil {
-		return surveyAnswer{}
-	}
 	for {
-		b, err := d.cfg.RPC.Call(ctx, node, methodSurvey, body)
-		if err == nil {
+		if answer, err := methodSurvey.Call(ctx, d.cfg.RPC, node, surveyRequest{partition, epoch}); err == nil {
 			d.cfg.Peers.Answered(node)
-			var answer surveyAnswer
-			if err := msgpack.Unmarshal(b, &answer); err == nil {
-				return answer
-			}
+			return answer
 		}
 		if d.cfg.Peers.Gone(node) || ctx.Err() != nil {
 			return surveyAnswer{}
@@ -147,18 +128,10 @@ func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition
 	}
 }
 
-func (w *Runner) handleSurvey(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var req surveyRequest
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode survey: %w", err)
-	}
-	return msgpack.Marshal(w.answerSurvey(from, req.Partition, req.Epoch))
+func (w *Runner) handleSurvey(_ context.Context, from peer.NodeID, req surveyRequest) (surveyAnswer, error) {
+	return w.answerSurvey(from, req.Partition, req.Epoch), nil
 }
 
-func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var ids []leader.AttemptID
-	if err := msgpack.Unmarshal(body, &ids); err != nil {
-		return nil, fmt.Errorf("decode attempts: %w", err)
-	}
-	return msgpack.Marshal(w.missing(ids))
+func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, ids []leader.AttemptID) ([]leader.AttemptID, error) {
+	return w.missing(ids), nil
 }

@@ -4,8 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -63,12 +62,8 @@ func (d *Dispatcher) AwaitAnswer(node peer.NodeID) {
 
 // answers reports whether the known process of a node answers a question. A new one would refuse attempts as spent.
 func (d *Dispatcher) answers(t *target) bool {
-	var answer claimsAnswer
-	body, err := msgpack.Marshal(claimsRequest{})
-	if err == nil {
-		body, err = d.cfg.insist(t.name, methodClaims, body)
-	}
-	if err != nil || msgpack.Unmarshal(body, &answer) != nil {
+	answer, err := methodClaims.Call(d.cfg.Ctx, rpc.CallerFunc(d.cfg.insist), t.name, claimsRequest{})
+	if err != nil {
 		return false
 	}
 	d.mu.Lock()

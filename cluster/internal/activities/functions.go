@@ -2,19 +2,17 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-const methodTraces = peer.Method("activity/traces")
+var methodTraces = rpc.Declare[[]leader.AttemptID, []trace]("activity/traces", rpc.Msgpack)
 
 const functionsPatience = 2 * time.Second
 
@@ -52,8 +50,7 @@ func (ft *FunctionTracer) TraceFunctions(ids []leader.AttemptID, done func([]lea
 				continue
 			}
 			wg.Go(func() {
-				var there []trace
-				err := ft.cfg.ask(ctx, node, methodTraces, ids, &there)
+				there, err := methodTraces.Call(ctx, ft.cfg.RPC, node, ids)
 				now := time.Now()
 				mu.Lock()
 				defer mu.Unlock()
@@ -84,11 +81,7 @@ func (ft *FunctionTracer) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
 	return func() { ft.turns.Delete(id) }
 }
 
-func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var ids []leader.AttemptID
-	if err := msgpack.Unmarshal(body, &ids); err != nil {
-		return nil, fmt.Errorf("decode activities: %w", err)
-	}
+func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, ids []leader.AttemptID) ([]trace, error) {
 	here, answer := ft.tracesHere(ids), make([]trace, len(ids))
 	now := time.Now()
 	for i, t := range here {
@@ -96,7 +89,7 @@ func (ft *FunctionTracer) handleTraces(_ context.Context, _ peer.NodeID, body []
 			answer[i].SilentFor = max(now.Sub(t.Silent), 1)
 		}
 	}
-	return msgpack.Marshal(answer)
+	return answer, nil
 }
 
 // tracesHere returns what this node knows of functions, and of workers that have gone silent. It looks for the

@@ -2,10 +2,7 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"time"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -19,7 +16,7 @@ import (
 // an attempt is silent for too long. Leaders save progress, and say which attempts are not
 // wanted any more.
 
-const methodHeartbeats = peer.Method("activity/heartbeats")
+var methodHeartbeats = rpc.Declare[heartbeatsMessage, heartbeatsAnswer]("activity/heartbeats", rpc.Msgpack)
 
 // heartbeatEvery is the shortest time between two heartbeats of an attempt that a leader gets.
 const heartbeatEvery = time.Second
@@ -155,18 +152,7 @@ func (w *Runner) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer
 	if to == w.cfg.Self {
 		return answer, rpc.ErrNotHere
 	}
-	body, err := msgpack.Marshal(heartbeatsMessage{partition, all})
-	if err != nil {
-		return answer, fmt.Errorf("encode heartbeats: %w", err)
-	}
-	b, err := w.callLeader(ctx, partition, to, methodHeartbeats, body)
-	if err != nil {
-		return answer, err
-	}
-	if err := msgpack.Unmarshal(b, &answer); err != nil {
-		return answer, fmt.Errorf("decode answer: %w", err)
-	}
-	return answer, nil
+	return methodHeartbeats.Call(ctx, w.leaderCaller(partition), to, heartbeatsMessage{partition, all})
 }
 
 // askLeader passes heartbeats to a leader on this node and waits for its answer.
@@ -186,18 +172,14 @@ func askLeader(ctx context.Context, l *leader.Leader, all []leader.Heartbeat) ([
 }
 
 // handleHeartbeats takes heartbeats from another node.
-func (d *Dispatcher) handleHeartbeats(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var message heartbeatsMessage
-	if err := msgpack.Unmarshal(body, &message); err != nil {
-		return nil, fmt.Errorf("decode heartbeats: %w", err)
-	}
+func (d *Dispatcher) handleHeartbeats(ctx context.Context, _ peer.NodeID, message heartbeatsMessage) (heartbeatsAnswer, error) {
 	l, epoch := d.cfg.Leaders.Here(message.Partition)
 	if l == nil {
-		return nil, d.cfg.Leaders.NotHere(message.Partition)
+		return heartbeatsAnswer{}, d.cfg.Leaders.NotHere(message.Partition)
 	}
 	unwanted, err := askLeader(ctx, l, message.All)
 	if err != nil {
-		return nil, err
+		return heartbeatsAnswer{}, err
 	}
-	return msgpack.Marshal(heartbeatsAnswer{epoch, unwanted})
+	return heartbeatsAnswer{epoch, unwanted}, nil
 }

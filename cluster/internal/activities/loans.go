@@ -2,14 +2,12 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -28,8 +26,9 @@ import (
 // A lender takes a loan back when the borrower has stopped asking. If several nodes need the same share, they take
 // turns.
 
+var methodBorrow = rpc.Declare[borrowRequest, borrowAnswer]("activity/borrow", rpc.Msgpack)
+
 const (
-	methodBorrow = peer.Method("activity/borrow")
 	// demandLasts is for how long an offered attempt shows that a node needs its share. Dispatchers offer a refused
 	// attempt again sooner.
 	demandLasts = 5 * time.Second
@@ -151,8 +150,8 @@ func (w *Runner) borrow(ctx context.Context, g *allowance) {
 	var asking sync.WaitGroup
 	for _, lender := range lenders {
 		asking.Go(func() {
-			var answer borrowAnswer
-			if w.cfg.ask(ctx, lender, methodBorrow, req, &answer) != nil {
+			answer, err := methodBorrow.Call(ctx, w.cfg.RPC, lender, req)
+			if err != nil {
 				return // the next round asks again
 			}
 			w.mu.Lock()
@@ -208,11 +207,7 @@ func (g *allowance) accept(lender peer.NodeID, answer borrowAnswer, now time.Tim
 	return grown
 }
 
-func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var req borrowRequest
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request for a loan: %w", err)
-	}
+func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, req borrowRequest) (borrowAnswer, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g, now := w.allowance(req.Scope), time.Now()
@@ -223,7 +218,7 @@ func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, body []byte) 
 	view := w.view(g)
 	own := g.lower(view, w.cfg.Self)
 	if view.hash != req.View {
-		return msgpack.Marshal(borrowAnswer{})
+		return borrowAnswer{}, nil
 	}
 	var answer borrowAnswer
 	if slices.Contains(req.Useless, w.cfg.Self) {
@@ -241,7 +236,7 @@ func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, body []byte) 
 		g.lent[from] = loan{l.share, now}
 		answer.AtOnce, answer.Rate = l.atOnce, l.rate
 	}
-	return msgpack.Marshal(answer)
+	return answer, nil
 }
 
 func (g *allowance) allLent() (sum share) {

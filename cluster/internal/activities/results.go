@@ -283,6 +283,13 @@ func (d *Dispatcher) complete(l *leader.Leader, results []leader.ActivityResult,
 	}
 }
 
+// leaderCaller is callLeader for declared methods.
+func (w *Runner) leaderCaller(partition uint32) rpc.CallerFunc {
+	return func(ctx context.Context, to peer.NodeID, method peer.Method, body []byte) ([]byte, error) {
+		return w.callLeader(ctx, partition, to, method, body)
+	}
+}
+
 // handleResults takes results from another node.
 func (d *Dispatcher) handleResults(ctx context.Context, from peer.NodeID, body []byte) ([]byte, error) {
 	var message resultsMessage

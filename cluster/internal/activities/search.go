@@ -2,15 +2,13 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -22,8 +20,9 @@ import (
 // node. So the dispatcher searches all nodes for it first. It gives the attempt up when no node has it and no worker
 // of its task hub is missing, or after the grace. Only the dispatcher decides that, so no claim can race with it.
 
+var methodClaims = rpc.Declare[claimsRequest, claimsAnswer]("activity/claims", rpc.Msgpack)
+
 const (
-	methodClaims = peer.Method("activity/claims")
 	// searchTimeout is how long one round of a search waits for a node, and searchPause the time between two rounds.
 	searchTimeout = time.Second
 	searchPause   = 200 * time.Millisecond
@@ -198,9 +197,10 @@ func (d *Dispatcher) askForClaims(ctx context.Context, req claimsRequest) (
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
 			var answer claimsAnswer
+			var err error
 			if node == d.cfg.Self {
 				answer = d.runner.claims(node, req)
-			} else if d.cfg.ask(ctx, node, methodClaims, req, &answer) != nil {
+			} else if answer, err = methodClaims.Call(ctx, d.cfg.RPC, node, req); err != nil {
 				return // so its workers are missing
 			}
 			mu.Lock()
@@ -300,12 +300,8 @@ func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uin
 	}
 }
 
-func (w *Runner) handleClaims(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var req claimsRequest
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode question about claims: %w", err)
-	}
-	return msgpack.Marshal(w.claims(from, req))
+func (w *Runner) handleClaims(_ context.Context, from peer.NodeID, req claimsRequest) (claimsAnswer, error) {
+	return w.claims(from, req), nil
 }
 
 // claims answers a leader's node.

@@ -94,7 +94,7 @@ func (d *Dispatcher) offer(t *target, tasks []leader.ActivityTask) (answer runAn
 	if err != nil {
 		return answer, err
 	}
-	b, err := d.cfg.insistAgain(t.name, methodRun, body, func() ([]byte, error) {
+	b, err := d.cfg.insistAgain(d.cfg.Ctx, t.name, methodRun, body, func() ([]byte, error) {
 		stamp.Again = true
 		return encodeRun(tasks, stamp)
 	})

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -22,8 +22,9 @@ import (
 // exceed the limit together, as long as nodes that are alive see each other. A node that the others
 // believe to be dead, but that still runs, is not counted. Nodes lend each other their shares; see loans.go.
 
+var methodShares = rpc.Declare[sharesRequest, bool]("activity/shares", rpc.Msgpack)
+
 const (
-	methodShares = peer.Method("activity/shares")
 	sharesEvery  = 500 * time.Millisecond
 	sharesAnswer = time.Second
 	// shareTurn is for how long a node keeps its share if there is not one for each.
@@ -273,11 +274,6 @@ func (g *allowance) lower(view sharersView, self peer.NodeID) (want share) {
 
 // agreed asks all others in a view whether they have the same view and keep to their shares.
 func (w *Runner) agreed(ctx context.Context, scope string, view sharersView) bool {
-	body, err := msgpack.Marshal(sharesRequest{scope, view.hash})
-	if err != nil {
-		w.cfg.Log.Error("cannot encode a message", "method", methodShares, "error", err)
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, sharesAnswer)
 	defer cancel()
 	var against atomic.Int32
@@ -290,9 +286,7 @@ func (w *Runner) agreed(ctx context.Context, scope string, view sharersView) boo
 		}
 		w.cfg.Tasks.Go(func() {
 			defer func() { answered <- struct{}{} }()
-			var agrees bool
-			b, err := w.cfg.RPC.Call(ctx, other, methodShares, body)
-			if err != nil || msgpack.Unmarshal(b, &agrees) != nil || !agrees {
+			if agrees, err := methodShares.Call(ctx, w.cfg.RPC, other, sharesRequest{scope, view.hash}); err != nil || !agrees {
 				against.Add(1)
 			}
 		})
@@ -303,13 +297,9 @@ func (w *Runner) agreed(ctx context.Context, scope string, view sharersView) boo
 	return against.Load() == 0
 }
 
-func (w *Runner) handleShares(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var req sharesRequest
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode question about shares: %w", err)
-	}
+func (w *Runner) handleShares(_ context.Context, from peer.NodeID, req sharesRequest) (bool, error) {
 	view, _, _ := w.lowerShare(req.Activity)
-	return msgpack.Marshal(view.hash == req.View && w.keepsToShare(req.Activity, view, from))
+	return view.hash == req.View && w.keepsToShare(req.Activity, view, from), nil
 }
 
 // keepsToShare ends the loan of the node that asks. It reports whether this node runs no more of a scope than its

@@ -3,23 +3,21 @@ package activities
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A node that stops on purpose refuses new attempts, waits for those that run, and then for the record of their
 // results.
-const (
-	methodLeaving = peer.Method("activity/leaving")
-	methodRunning = peer.Method("activity/running")
+var (
+	methodLeaving = rpc.Declare[uint64, PeerState]("activity/leaving", rpc.Msgpack)
+	methodRunning = rpc.Declare[any, []Running]("activity/running", rpc.Msgpack) // its request is msgpack's nil
 )
 
 // BeginStop refuses new attempts from now on, and tells those that run; see [reprise.Stopping].
@@ -124,16 +122,11 @@ type PeerState struct {
 
 // TellLeaving tells a node that this one stops. After the answer, no attempt of that node is on its way here.
 // Such an attempt would count as lost, although it has never begun.
-func (w *Runner) TellLeaving(ctx context.Context, node peer.NodeID) (state PeerState, err error) {
-	err = w.cfg.ask(ctx, node, methodLeaving, w.cfg.Process, &state)
-	return state, err
+func (w *Runner) TellLeaving(ctx context.Context, node peer.NodeID) (PeerState, error) {
+	return methodLeaving.Call(ctx, w.cfg.RPC, node, w.cfg.Process)
 }
 
-func (d *Dispatcher) handleLeaving(ctx context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var process uint64
-	if err := msgpack.Unmarshal(body, &process); err != nil {
-		return nil, fmt.Errorf("decode process: %w", err)
-	}
+func (d *Dispatcher) handleLeaving(ctx context.Context, from peer.NodeID, process uint64) (PeerState, error) {
 	poll(ctx, func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -151,7 +144,7 @@ func (d *Dispatcher) handleLeaving(ctx context.Context, from peer.NodeID, body [
 	if !w.stopped {
 		state.Unrecorded = w.dependOnNode(nil)
 	}
-	return msgpack.Marshal(state)
+	return state, nil
 }
 
 // Running is the attempts of one activity that a stop of their node may cut off.
@@ -168,12 +161,11 @@ func (w *Runner) RunningAt(ctx context.Context, node peer.NodeID) (all []Running
 	if node == w.cfg.Self {
 		return w.atRisk(), nil
 	}
-	err = w.cfg.ask(ctx, node, methodRunning, nil, &all)
-	return all, err
+	return methodRunning.Call(ctx, w.cfg.RPC, node, nil)
 }
 
-func (w *Runner) handleRunning(context.Context, peer.NodeID, []byte) ([]byte, error) {
-	return msgpack.Marshal(w.atRisk())
+func (w *Runner) handleRunning(context.Context, peer.NodeID, any) ([]Running, error) {
+	return w.atRisk(), nil
 }
 
 // atRisk returns the attempts that run here. It leaves out those whose time limit ends within the grace, those

@@ -2,9 +2,6 @@ package activities
 
 import (
 	"context"
-	"fmt"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -15,7 +12,7 @@ import (
 // A runner brings what attempts write to streams to their leaders. It keeps the items of its own attempts until they
 // are committed. Those of Go workers it only passes on, because the worker keeps them.
 
-const methodWrites = peer.Method("activity/writes")
+var methodWrites = rpc.Declare[writesMessage, writesAnswer]("activity/writes", rpc.Msgpack)
 
 // writesMessage sends items of streams to a leader.
 type writesMessage struct {
@@ -92,17 +89,7 @@ func (w *Runner) askWrites(partition uint32, all []leader.Writes) (answer writes
 	if to == w.cfg.Self {
 		return answer, rpc.ErrNotHere
 	}
-	body, err := msgpack.Marshal(writesMessage{partition, all})
-	if err != nil {
-		return answer, fmt.Errorf("encode writes: %w", err)
-	}
-	if body, err = w.callLeader(ctx, partition, to, methodWrites, body); err != nil {
-		return answer, err
-	}
-	if err := msgpack.Unmarshal(body, &answer); err != nil {
-		return answer, fmt.Errorf("decode answer: %w", err)
-	}
-	return answer, nil
+	return methodWrites.Call(ctx, w.leaderCaller(partition), to, writesMessage{partition, all})
 }
 
 // writeHere passes writes to a leader on this node and waits for its answer.
@@ -122,18 +109,10 @@ func writeHere(ctx context.Context, l *leader.Leader, epoch uint64, all []leader
 }
 
 // handleWrites takes writes from another node.
-func (d *Dispatcher) handleWrites(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var message writesMessage
-	if err := msgpack.Unmarshal(body, &message); err != nil {
-		return nil, fmt.Errorf("decode writes: %w", err)
-	}
+func (d *Dispatcher) handleWrites(ctx context.Context, _ peer.NodeID, message writesMessage) (writesAnswer, error) {
 	l, epoch := d.cfg.Leaders.Here(message.Partition)
 	if l == nil {
-		return nil, d.cfg.Leaders.NotHere(message.Partition)
+		return writesAnswer{}, d.cfg.Leaders.NotHere(message.Partition)
 	}
-	answer, err := writeHere(ctx, l, epoch, message.All)
-	if err != nil {
-		return nil, err
-	}
-	return msgpack.Marshal(answer)
+	return writeHere(ctx, l, epoch, message.All)
 }

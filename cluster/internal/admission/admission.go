@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -57,9 +55,10 @@ type admitted struct {
 	counting chan struct{}
 }
 
+// methodAdmit asks the node that decides for a task hub. The answer is nil if the start is admitted.
+var methodAdmit = rpc.Declare[history.TaskHub, *leader.LimitError]("hub/admit", rpc.Verbatim.AnsweredIn(rpc.Msgpack))
+
 const (
-	// Method is the call that [Gate.Handle] answers.
-	Method = peer.Method("hub/admit")
 	// Patience is how long a node waits for the one that decides.
 	Patience = time.Second
 	// recountAfter is how old a count is at least before the orchestrations are counted again. A start
@@ -100,18 +99,18 @@ func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *leader.LimitErro
 	}
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	var refusal *leader.LimitError
-	b, err := a.rpc.Call(ctx, to, Method, []byte(hub))
-	if err != nil || msgpack.Unmarshal(b, &refusal) != nil {
+	refusal, err := methodAdmit.Call(ctx, a.rpc, to, hub)
+	if err != nil {
 		return a.decide(ctx, hub, limits)
 	}
 	return refusal
 }
 
-// Handle decides for another node.
-func (a *Gate) Handle(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	hub := history.TaskHub(body)
-	return msgpack.Marshal(a.decide(ctx, hub, a.layouts.Hub(hub).Limits))
+// Serve decides for other nodes.
+func (a *Gate) Serve() {
+	methodAdmit.Handle(a.rpc, func(ctx context.Context, _ peer.NodeID, hub history.TaskHub) (*leader.LimitError, error) {
+		return a.decide(ctx, hub, a.layouts.Hub(hub).Limits), nil
+	})
 }
 
 func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.HubLimits) *leader.LimitError {

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -146,44 +145,35 @@ func (b *Bootstrap) bootstrapReplica(g raftlog.GroupID, servers []raftlog.Server
 	return nil
 }
 
-func (b *Bootstrap) handleAccept(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	p, err := b.decodeProposal(body)
-	if err != nil {
+func (b *Bootstrap) handleAccept(_ context.Context, _ peer.NodeID, p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
+	if err := b.checkProposal(p); err != nil {
 		return nil, err
 	}
-	servers, err := b.accept(p)
-	if err != nil {
-		return nil, err
-	}
-	return route.MustJSON(servers), nil
+	return b.accept(p)
 }
 
-func (b *Bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	p, err := b.decodeProposal(body)
-	if err != nil {
+func (b *Bootstrap) handleDecided(_ context.Context, _ peer.NodeID, p *local.Proposal) (rpc.None, error) {
+	if err := b.checkProposal(p); err != nil {
 		return nil, err
 	}
 	return nil, b.begin(p)
 }
 
-func (b *Bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (b *Bootstrap) handleDecision(context.Context, peer.NodeID, rpc.None) (*local.Proposal, error) {
 	p := b.data.Record().Bootstrap
 	if p == nil || !p.Decided() {
 		return nil, rpc.ErrNotReady
 	}
-	return route.MustJSON(p), nil
+	return p, nil
 }
 
-func (b *Bootstrap) decodeProposal(body []byte) (*local.Proposal, error) {
-	p := new(local.Proposal)
-	if err := json.Unmarshal(body, p); err != nil {
-		return nil, fmt.Errorf("decode proposal: %w", err)
-	}
-	if p.Layout == nil {
-		return nil, errors.New("decode proposal: no layout")
+// checkProposal checks a proposal that another node has sent.
+func (b *Bootstrap) checkProposal(p *local.Proposal) error {
+	if p == nil || p.Layout == nil {
+		return errors.New("the proposal has no layout")
 	}
 	if err := p.Layout.CheckLevel(b.known); err != nil {
-		return nil, err
+		return err
 	}
-	return p, p.Layout.Check()
+	return p.Layout.Check()
 }

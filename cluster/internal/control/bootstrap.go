@@ -3,7 +3,6 @@ package control
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/clusterid"
@@ -31,11 +29,11 @@ import (
 // by then, it joins as a new node: its replicas have new identities and no votes. A proposer
 // that lost its disk proposes another cluster, and the nodes that accepted its first proposal
 // give that one up; supersedes says why this cannot create two clusters.
-const (
-	methodCandidates = peer.Method("cluster/candidates")
-	methodAccept     = peer.Method("cluster/accept")
-	methodDecided    = peer.Method("cluster/founded")
-	methodDecision   = peer.Method("cluster/founding")
+var (
+	methodCandidates = rpc.Declare[rpc.None, []layout.Node]("cluster/candidates", rpc.JSON)
+	methodAccept     = rpc.Declare[*local.Proposal, map[uint32]raftlog.ServerID]("cluster/accept", rpc.JSON)
+	methodDecided    = rpc.Declare[*local.Proposal, rpc.None]("cluster/founded", rpc.JSON)
+	methodDecision   = rpc.Declare[rpc.None, *local.Proposal]("cluster/founding", rpc.JSON)
 )
 
 // Bootstrap creates a new cluster together with other nodes.
@@ -120,13 +118,9 @@ func (b *Bootstrap) propose(ctx context.Context) (bool, error) {
 		return false, nil // too early, or the task of another node
 	}
 	for _, other := range nodes[1:] {
-		answer, err := route.Ask(ctx, b.rpc, other.Name, methodCandidates, nil)
+		theirs, err := methodCandidates.Call(ctx, b.rpc.Briefly(), other.Name, nil)
 		if err != nil {
 			return false, err
-		}
-		var theirs []layout.Node
-		if err := json.Unmarshal(answer, &theirs); err != nil {
-			return false, fmt.Errorf("decode candidates of %s: %w", other.Name, err)
 		}
 		if !slices.EqualFunc(theirs, nodes, func(a, b layout.Node) bool { return a.Name == b.Name }) {
 			return false, nil // gossip has not settled
@@ -207,7 +201,7 @@ func (b *Bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 		}
 		err := rpc.ErrNotHere
 		if _, alive := b.members.Get(node.Name); alive {
-			_, err = route.Ask(ctx, b.rpc, node.Name, methodDecided, route.MustJSON(p))
+			_, err = methodDecided.Call(ctx, b.rpc.Briefly(), node.Name, p)
 		}
 		switch {
 		case errors.Is(err, layout.ErrOtherCluster):
@@ -245,12 +239,11 @@ func (b *Bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
 
 // askDecision asks a node of the cluster for the first voters. The proposer may be gone.
 func (b *Bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *local.Proposal) error {
-	answer, err := route.Ask(ctx, b.rpc, from, methodDecision, nil)
+	p, err := methodDecision.Call(ctx, b.rpc.Briefly(), from, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s for the first voters: %w", from, err)
 	}
-	p, err := b.decodeProposal(answer)
-	if err != nil {
+	if err := b.checkProposal(p); err != nil {
 		return err
 	}
 	if p.Layout.Cluster != accepted.Layout.Cluster || !p.Decided() {
@@ -263,23 +256,15 @@ func (b *Bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Pr
 	if node == b.self {
 		return b.accept(p)
 	}
-	answer, err := route.Ask(ctx, b.rpc, node, methodAccept, route.MustJSON(p))
-	if err != nil {
-		return nil, err
-	}
-	var servers map[uint32]raftlog.ServerID
-	if err := json.Unmarshal(answer, &servers); err != nil {
-		return nil, fmt.Errorf("decode servers: %w", err)
-	}
-	return servers, nil
+	return methodAccept.Call(ctx, b.rpc.Briefly(), node, p)
 }
 
-func (b *Bootstrap) handleCandidates(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (b *Bootstrap) handleCandidates(context.Context, peer.NodeID, rpc.None) ([]layout.Node, error) {
 	nodes, err := b.candidates()
 	if err != nil {
 		return nil, fmt.Errorf("node %s creates no cluster: %w", b.self, err)
 	}
-	return route.MustJSON(nodes), nil
+	return nodes, nil
 }
 
 // WaitsFor says why this node has not created a cluster yet.

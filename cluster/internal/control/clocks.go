@@ -17,8 +17,9 @@ import (
 // Timers of a partition fire by its leader's wall clock. A slow clock makes them late. A fast
 // one drags all later leaders along, because the clock of a partition never runs backward. So
 // nodes compare their clocks, and a node with a wrong clock gives its partitions away (fitness.go).
+var methodClock = rpc.Declare[rpc.None, []byte]("cluster/clock", rpc.Verbatim) // nanoseconds since 1970, in 8 bytes
+
 const (
-	methodClock = peer.Method("cluster/clock")
 	// maxClockError is how far a clock may be from the median of all.
 	maxClockError = time.Second
 	// maxClockTrip is how long an answer may take. A slower one is not exact enough.
@@ -71,7 +72,7 @@ func (c *Clocks) readOne(ctx context.Context, other peer.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockTrip)
 	defer cancel()
 	sent, own := time.Now(), c.now()
-	answer, err := c.rpc.Call(ctx, other, methodClock, nil)
+	answer, err := methodClock.Call(ctx, c.rpc, other, nil)
 	trip := time.Since(sent)
 	if err != nil || trip > maxClockTrip || len(answer) != 8 {
 		return // the next round tries again
@@ -82,7 +83,7 @@ func (c *Clocks) readOne(ctx context.Context, other peer.NodeID) {
 	c.mu.Unlock()
 }
 
-func (c *Clocks) handle(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (c *Clocks) handle(context.Context, peer.NodeID, rpc.None) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, uint64(c.now().UnixNano())), nil
 }
 

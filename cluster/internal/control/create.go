@@ -3,14 +3,13 @@ package control
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -18,12 +17,12 @@ import (
 // Nodes that only join create a cluster on request. The request makes the waiting node with the lowest
 // name store a proposal, or does nothing. So no node remembers a request that it could follow at a
 // wrong time. From the proposal on, all goes as with bootstrap-expect.
-const (
-	methodCreate  = peer.Method("cluster/create")
-	methodWaiting = peer.Method("cluster/waiting")
+var (
+	methodCreate  = rpc.Declare[createRequest, rpc.None]("cluster/create", rpc.JSON)
+	methodWaiting = rpc.Declare[createRequest, []peer.NodeID]("cluster/waiting", rpc.JSON)
 )
 
-// createRequest asks for a proposal with at least so many nodes. The answer to methodWaiting is a list of nodes.
+// createRequest asks for a proposal with at least so many nodes.
 type createRequest struct {
 	Nodes    int
 	Proposer peer.NodeID
@@ -52,7 +51,7 @@ func (b *Bootstrap) Create(ctx context.Context, atLeast int) error {
 	if req.Proposer == b.self {
 		return b.proposeOnRequest(ctx, req)
 	}
-	_, err = route.Ask(ctx, b.rpc, req.Proposer, methodCreate, route.MustJSON(req))
+	_, err = methodCreate.Call(ctx, b.rpc.Briefly(), req.Proposer, req)
 	return err
 }
 
@@ -102,13 +101,9 @@ func (b *Bootstrap) proposeOnRequest(ctx context.Context, req createRequest) err
 		return fmt.Errorf("the nodes have not all met yet: %s sees %v", b.self, namesOf(nodes))
 	}
 	for _, other := range nodes[1:] {
-		answer, err := route.Ask(ctx, b.rpc, other.Name, methodWaiting, route.MustJSON(req))
+		theirs, err := methodWaiting.Call(ctx, b.rpc.Briefly(), other.Name, req)
 		if err != nil {
 			return err
-		}
-		var theirs []peer.NodeID
-		if err := json.Unmarshal(answer, &theirs); err != nil {
-			return fmt.Errorf("decode the nodes that %s sees: %w", other.Name, err)
 		}
 		if !slices.Equal(theirs, namesOf(nodes)) {
 			return fmt.Errorf("the nodes have not all met yet: %s sees %v, and %s sees %v", b.self, namesOf(nodes), other.Name, theirs)
@@ -126,20 +121,12 @@ func (b *Bootstrap) proposeOnRequest(ctx context.Context, req createRequest) err
 	return err
 }
 
-func (b *Bootstrap) handleCreate(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req createRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request to create a cluster: %w", err)
-	}
+func (b *Bootstrap) handleCreate(ctx context.Context, _ peer.NodeID, req createRequest) (rpc.None, error) {
 	return nil, b.proposeOnRequest(ctx, req)
 }
 
 // handleWaiting returns the names of the waiting nodes, if this node would accept a proposal with them.
-func (b *Bootstrap) handleWaiting(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req createRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request for the waiting nodes: %w", err)
-	}
+func (b *Bootstrap) handleWaiting(_ context.Context, _ peer.NodeID, req createRequest) ([]peer.NodeID, error) {
 	if !b.requested.TryLock() {
 		return nil, b.errProposing()
 	}
@@ -152,7 +139,7 @@ func (b *Bootstrap) handleWaiting(_ context.Context, _ peer.NodeID, body []byte)
 	if p := b.data.Record().Bootstrap; p != nil && (p.Proposer != req.Proposer || p.Decided() || !slices.Equal(p.Layout.Names(), namesOf(nodes))) {
 		return nil, errUnderWay(p)
 	}
-	return route.MustJSON(namesOf(nodes)), nil
+	return namesOf(nodes), nil
 }
 
 func (b *Bootstrap) errProposing() error { return fmt.Errorf("%s is proposing a cluster", b.self) }

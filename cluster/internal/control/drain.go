@@ -2,19 +2,18 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
 // A drained node is a mark in the layout.
-const methodDrain = peer.Method("cluster/drain")
+var methodDrain = rpc.Declare[drainRequest, rpc.None]("cluster/drain", rpc.JSON)
 
 // drainRequest asks the leader of the system group to set or clear the mark.
 type drainRequest struct {
@@ -25,15 +24,11 @@ type drainRequest struct {
 
 // AskToDrain asks the leader of the system group to drain a node, or to undo that.
 func (c *Control) AskToDrain(ctx context.Context, to peer.NodeID, cluster string, node peer.NodeID, undo bool) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodDrain, route.MustJSON(drainRequest{cluster, node, undo}))
+	_, err := methodDrain.Call(ctx, c.cfg.RPC.Briefly(), to, drainRequest{cluster, node, undo})
 	return err
 }
 
-func (s *System) handleDrain(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req drainRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode drain: %w", err)
-	}
+func (s *System) handleDrain(ctx context.Context, _ peer.NodeID, req drainRequest) (rpc.None, error) {
 	if req.Cluster != s.data.Record().Cluster {
 		return nil, fmt.Errorf("drain node %s: this node %w", req.Node, layout.ErrOtherCluster)
 	}

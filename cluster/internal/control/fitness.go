@@ -3,7 +3,6 @@ package control
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -21,8 +19,9 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
+var methodFitness = rpc.Declare[uint32, fitnessAnswer]("cluster/fitness", rpc.JSON)
+
 const (
-	methodFitness = peer.Method("cluster/fitness")
 	// fitnessPause is how often a node checks itself.
 	fitnessPause = 5 * time.Second
 	// giveAwayPatience is how long a node with a slow disk may take to finish its last entry.
@@ -184,23 +183,15 @@ func (f *Fitness) Failures() (texts []string) {
 }
 
 // handle answers another node that wants to hand leadership over.
-func (f *Fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var g uint32
-	if err := json.Unmarshal(body, &g); err != nil {
-		return nil, fmt.Errorf("decode group: %w", err)
-	}
+func (f *Fitness) handle(_ context.Context, _ peer.NodeID, g uint32) (fitnessAnswer, error) {
 	fsync, _ := f.disk.quartile(toldQuartile, time.Time{})
 	mayStandIn := f.host.FileProblem() != "" && f.hindrance(g) == "" && f.host.Damaged()[raftlog.GroupID(g)] == ""
-	return route.MustJSON(fitnessAnswer{Reason: f.reason(g), Fsync: fsync, MayStandIn: mayStandIn}), nil
+	return fitnessAnswer{Reason: f.reason(g), Fsync: fsync, MayStandIn: mayStandIn}, nil
 }
 
 // ask asks another node whether it should lead a group.
-func (f *Fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnessAnswer, err error) {
-	answer, err := route.Ask(ctx, f.rpc, node, methodFitness, route.MustJSON(g))
-	if err != nil {
-		return a, err
-	}
-	return a, json.Unmarshal(answer, &a)
+func (f *Fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (fitnessAnswer, error) {
+	return methodFitness.Call(ctx, f.rpc.Briefly(), node, g)
 }
 
 // askDisks returns how long fsyncs take on other nodes, as far as they know.

@@ -2,20 +2,20 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-const methodFreeze = peer.Method("cluster/freeze")
+var methodFreeze = rpc.Declare[freezeRequest, rpc.None]("cluster/freeze", rpc.JSON)
 
 const (
 	// FreezePause is the time between two questions about a freeze.
@@ -34,15 +34,11 @@ type freezeRequest struct {
 
 // AskToFreeze asks the leader of the system group to begin a freeze, or to thaw the cluster.
 func (c *Control) AskToFreeze(ctx context.Context, to peer.NodeID, cluster string, thaw bool) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodFreeze, route.MustJSON(freezeRequest{cluster, thaw}))
+	_, err := methodFreeze.Call(ctx, c.cfg.RPC.Briefly(), to, freezeRequest{cluster, thaw})
 	return err
 }
 
-func (c *Control) handleFreeze(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req freezeRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request to freeze: %w", err)
-	}
+func (c *Control) handleFreeze(ctx context.Context, _ peer.NodeID, req freezeRequest) (rpc.None, error) {
 	if req.Cluster != c.cfg.Data.Record().Cluster {
 		return nil, fmt.Errorf("this node %w", layout.ErrOtherCluster)
 	}

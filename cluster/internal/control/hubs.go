@@ -2,11 +2,10 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -16,7 +15,7 @@ import (
 
 // The settings of task hubs are part of the layout: every node has them, and only the leader of the
 // system group changes them.
-const methodSetHub = peer.Method("cluster/set-hub")
+var methodSetHub = rpc.Declare[setHubRequest, rpc.None]("cluster/set-hub", rpc.JSON)
 
 // setHubRequest asks the leader of the system group to change the settings of a task hub.
 type setHubRequest struct {
@@ -28,22 +27,18 @@ type setHubRequest struct {
 
 // AskToSetHub asks the leader of the system group to change the settings of a task hub; see [layout.Layout.WithHub].
 func (c *Control) AskToSetHub(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, settings *history.HubSettings, fields []history.HubField) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodSetHub, route.MustJSON(setHubRequest{cluster, hub, settings, fields}))
+	_, err := methodSetHub.Call(ctx, c.cfg.RPC.Briefly(), to, setHubRequest{cluster, hub, settings, fields})
 	return err
 }
 
 // handleSetHub changes the settings of a task hub.
-func (s *System) handleSetHub(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req setHubRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode settings of a task hub: %w", err)
-	}
+func (s *System) handleSetHub(ctx context.Context, _ peer.NodeID, req setHubRequest) (rpc.None, error) {
 	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) {
 		return l.WithHub(req.Hub, req.Settings, req.Fields...)
 	})
 }
 
-const methodSetCanary = peer.Method("cluster/set-canary")
+var methodSetCanary = rpc.Declare[canaryRequest, rpc.None]("cluster/set-canary", rpc.JSON)
 
 type canaryRequest struct {
 	Cluster string
@@ -53,19 +48,15 @@ type canaryRequest struct {
 
 // AskToSetCanary asks the leader of the system group for [layout.Layout.WithCanary].
 func (c *Control) AskToSetCanary(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, canary history.Canary) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodSetCanary, route.MustJSON(canaryRequest{cluster, hub, canary}))
+	_, err := methodSetCanary.Call(ctx, c.cfg.RPC.Briefly(), to, canaryRequest{cluster, hub, canary})
 	return err
 }
 
-func (s *System) handleSetCanary(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req canaryRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode the canary of a task hub: %w", err)
-	}
+func (s *System) handleSetCanary(ctx context.Context, _ peer.NodeID, req canaryRequest) (rpc.None, error) {
 	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) { return l.WithCanary(req.Hub, req.Canary) })
 }
 
-const methodWithdraw = peer.Method("cluster/withdraw-release")
+var methodWithdraw = rpc.Declare[withdrawRequest, rpc.None]("cluster/withdraw-release", rpc.JSON)
 
 type withdrawRequest struct {
 	Cluster string
@@ -77,15 +68,11 @@ type withdrawRequest struct {
 
 // AskToWithdraw asks the leader of the system group for [layout.Layout.WithWithdrawn].
 func (c *Control) AskToWithdraw(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, release string, undo, move bool) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodWithdraw, route.MustJSON(withdrawRequest{cluster, hub, release, undo, move}))
+	_, err := methodWithdraw.Call(ctx, c.cfg.RPC.Briefly(), to, withdrawRequest{cluster, hub, release, undo, move})
 	return err
 }
 
-func (s *System) handleWithdraw(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req withdrawRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode the withdrawal of a release: %w", err)
-	}
+func (s *System) handleWithdraw(ctx context.Context, _ peer.NodeID, req withdrawRequest) (rpc.None, error) {
 	return nil, s.changeHub(ctx, req.Cluster, req.Hub, func(l *layout.Layout) (*layout.Layout, error) {
 		return l.WithWithdrawn(req.Hub, req.Release, !req.Undo, req.Move)
 	})

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,10 +15,10 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// The requests about layouts between nodes.
-const (
-	methodJoin   = peer.Method("cluster/join")
-	methodLayout = peer.Method("cluster/layout")
+// The requests about layouts between nodes. Their answers are for [layout.Decode].
+var (
+	methodJoin   = rpc.Declare[joinRequest, []byte]("cluster/join", rpc.JSON.AnsweredIn(rpc.Verbatim))
+	methodLayout = rpc.Declare[layoutRequest, []byte]("cluster/layout", rpc.JSON.AnsweredIn(rpc.Verbatim))
 )
 
 // joinRequest asks for a place in the layout. The answer is the layout.
@@ -134,7 +133,7 @@ func (j *Joiner) joinCluster(ctx context.Context, cluster string) error {
 func (j *Joiner) join(ctx context.Context, by peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	answer, err := j.rpc.Call(ctx, by, methodJoin, route.MustJSON(joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known, Zone: j.describe().Zone}))
+	answer, err := methodJoin.Call(ctx, j.rpc, by, joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known, Zone: j.describe().Zone})
 	if err != nil {
 		return fmt.Errorf("join by way of %s: %w", by, err)
 	}
@@ -175,7 +174,7 @@ func (j *Joiner) FetchLayout(ctx context.Context, from peer.NodeID) error {
 func AskLayout(ctx context.Context, r *rpc.Endpoint, from peer.NodeID, cluster string, known int) (*layout.Layout, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	answer, err := r.Call(ctx, from, methodLayout, route.MustJSON(layoutRequest{known}))
+	answer, err := methodLayout.Call(ctx, r, from, layoutRequest{known})
 	if err != nil {
 		return nil, err
 	}
@@ -191,11 +190,7 @@ func AskLayout(ctx context.Context, r *rpc.Endpoint, from peer.NodeID, cluster s
 
 // handleJoin adds a node to the layout, or passes the request on to the leader of the system
 // group.
-func (j *Joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req joinRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode join: %w", err)
-	}
+func (j *Joiner) handleJoin(ctx context.Context, _ peer.NodeID, req joinRequest) ([]byte, error) {
 	l := j.layouts.Current()
 	if l == nil {
 		return nil, rpc.ErrNotReady
@@ -242,17 +237,13 @@ func (j *Joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 		return nil, rpc.ErrNotHere
 	}
 	req.Forwarded = true
-	return j.rpc.Call(ctx, to, methodJoin, route.MustJSON(req))
+	return methodJoin.Call(ctx, j.rpc, to, req)
 }
 
-func (j *Joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (j *Joiner) handleLayout(_ context.Context, _ peer.NodeID, req layoutRequest) ([]byte, error) {
 	l := j.layouts.Current()
 	if l == nil {
 		return nil, rpc.ErrNotReady
-	}
-	var req layoutRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request for the layout: %w", err)
 	}
 	if err := checkCaller(l, req.FormatLevel); err != nil {
 		return nil, err

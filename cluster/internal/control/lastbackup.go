@@ -2,32 +2,27 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // The time of the last backup is part of the layout. So every node has it, also one with a new disk.
-const methodRecordBackup = peer.Method("cluster/record-backup")
+var methodRecordBackup = rpc.Declare[backupRecord, rpc.None]("cluster/record-backup", rpc.JSON)
 
 // backupRecord tells the leader of the system group that a backup has just been completed.
 type backupRecord struct{ Cluster string }
 
 // AskToRecordBackup asks the leader of the system group to record that a backup has just been completed.
 func (c *Control) AskToRecordBackup(ctx context.Context, to peer.NodeID, cluster string) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodRecordBackup, route.MustJSON(backupRecord{cluster}))
+	_, err := methodRecordBackup.Call(ctx, c.cfg.RPC.Briefly(), to, backupRecord{cluster})
 	return err
 }
 
 // handleRecordBackup takes the time from this node's clock: nobody checks that of the machine that makes backups.
-func (c *Control) handleRecordBackup(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req backupRecord
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode record of a backup: %w", err)
-	}
+func (c *Control) handleRecordBackup(ctx context.Context, _ peer.NodeID, req backupRecord) (rpc.None, error) {
 	if req.Cluster != c.cfg.Data.Record().Cluster {
 		return nil, fmt.Errorf("this node %w", layout.ErrOtherCluster)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -177,19 +176,19 @@ func (r *reconciler) identify(ctx context.Context, l *layout.Layout, nodes []pee
 			known[name] = a.server
 			continue
 		}
-		answer, err := route.Ask(ctx, r.rpc, name, local.MethodEnsure, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		id, err := local.MethodEnsure.Call(ctx, r.rpc.Briefly(), name, local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()})
 		if err != nil {
 			complete = false
 			continue
 		}
-		if !r.ofThisLineage(raftlog.ServerID(answer), m) {
+		if !r.ofThisLineage(id, m) {
 			complete = false
 			continue
 		}
 		// The member record and the answer may be of different processes. Then the next
 		// process is asked again.
-		r.asked[name] = identified{m.Process, raftlog.ServerID(answer), time.Now()}
-		known[name] = raftlog.ServerID(answer)
+		r.asked[name] = identified{m.Process, id, time.Now()}
+		known[name] = id
 	}
 	return known, complete
 }
@@ -206,12 +205,12 @@ func (r *reconciler) fence(ctx context.Context, l *layout.Layout, asked []peer.N
 		if m.Cluster != l.Cluster || slices.Contains(asked, m.Name) || r.told[m.Name] == m.Process {
 			continue
 		}
-		answer, err := route.Ask(ctx, r.rpc, m.Name, local.MethodFence, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		id, err := local.MethodFence.Call(ctx, r.rpc.Briefly(), m.Name, local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()})
 		if err != nil {
 			complete = false
 			continue
 		}
-		if id := raftlog.ServerID(answer); id != "" {
+		if id != "" {
 			r.ofThisLineage(id, m)
 		}
 		r.told[m.Name] = m.Process
@@ -257,7 +256,7 @@ func (r *reconciler) remove(ctx context.Context, l *layout.Layout, id raftlog.Se
 	delete(r.asked, id.Node()) // its next replica is another one
 	if _, alive := r.members.Get(id.Node()); alive {
 		// If the node does not answer, it finds out later: see [local.Replicas.DropLeftovers].
-		_, err := route.Ask(ctx, r.rpc, id.Node(), local.MethodDrop, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
+		_, err := local.MethodDrop.Call(ctx, r.rpc.Briefly(), id.Node(), local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after})
 		return err
 	}
 	return nil

@@ -2,12 +2,11 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -16,7 +15,7 @@ import (
 // replicas to other nodes, as far as that is possible without losing a majority. If the node
 // is alive, it serves its replicas until then. When no group has a replica there any more, it
 // ends itself. A dead node learns of its removal when it comes back, and ends in the same way.
-const methodRemove = peer.Method("cluster/remove")
+var methodRemove = rpc.Declare[removeRequest, rpc.None]("cluster/remove", rpc.JSON)
 
 // ErrRemoved ends a node that was removed, once no group needs its data.
 var ErrRemoved = errors.New("this node was removed from its cluster")
@@ -29,16 +28,12 @@ type removeRequest struct {
 
 // AskToRemove asks the leader of the system group to remove a node from the layout.
 func (c *Control) AskToRemove(ctx context.Context, to peer.NodeID, cluster string, node peer.NodeID) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodRemove, route.MustJSON(removeRequest{cluster, node}))
+	_, err := methodRemove.Call(ctx, c.cfg.RPC.Briefly(), to, removeRequest{cluster, node})
 	return err
 }
 
 // handleRemove removes a node from the layout.
-func (s *System) handleRemove(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req removeRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode removal: %w", err)
-	}
+func (s *System) handleRemove(ctx context.Context, _ peer.NodeID, req removeRequest) (rpc.None, error) {
 	if req.Cluster != s.data.Record().Cluster {
 		return nil, fmt.Errorf("remove node %s: this node %w", req.Node, layout.ErrOtherCluster)
 	}

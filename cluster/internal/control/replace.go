@@ -2,15 +2,14 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-const methodReplace = peer.Method("cluster/replace")
+var methodReplace = rpc.Declare[replaceRequest, rpc.None]("cluster/replace", rpc.JSON)
 
 type replaceRequest struct {
 	Cluster string
@@ -21,15 +20,11 @@ type replaceRequest struct {
 // AskToReplace asks the leader of the system group to order a node to replace its replicas. Nothing happens if
 // there is a newer layout than the checked one, because that may have an order for another node.
 func (c *Control) AskToReplace(ctx context.Context, to peer.NodeID, checked *layout.Layout, node peer.NodeID) error {
-	_, err := route.Ask(ctx, c.cfg.RPC, to, methodReplace, route.MustJSON(replaceRequest{checked.Cluster, node, checked.Version}))
+	_, err := methodReplace.Call(ctx, c.cfg.RPC.Briefly(), to, replaceRequest{checked.Cluster, node, checked.Version})
 	return err
 }
 
-func (s *System) handleReplace(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req replaceRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request to replace replicas: %w", err)
-	}
+func (s *System) handleReplace(ctx context.Context, _ peer.NodeID, req replaceRequest) (rpc.None, error) {
 	if req.Cluster != s.data.Record().Cluster {
 		return nil, fmt.Errorf("this node %w", layout.ErrOtherCluster)
 	}

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,15 +9,15 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// Revocations are part of the layout, which each node stores, and reads before it opens a port.
-const methodRevoke = peer.Method("cluster/revoke")
+// Revocations are part of the layout, which each node stores, and reads before it opens a port. The answer
+// says why a revocation is refused; it is empty if it is not.
+var methodRevoke = rpc.Declare[revokeRequest, string]("cluster/revoke", rpc.JSON.AnsweredIn(rpc.Verbatim))
 
 // ErrRevocationRefused says that the revocations are as they were.
 var ErrRevocationRefused = api.Errorf(api.CodeRefused, "revocation refused")
@@ -50,7 +49,7 @@ func (c *Control) Revoke(ctx context.Context, leader peer.NodeID, r Revocation) 
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: revoke by way of %s: %w", rpc.ErrUnavailable, leader, err)
-	case len(refusal) > 0:
+	case refusal != "":
 		return nil, fmt.Errorf("%w: %s", ErrRevocationRefused, refusal)
 	}
 	untold = make([]string, len(l.Nodes))
@@ -69,14 +68,14 @@ func (c *Control) Revoke(ctx context.Context, leader peer.NodeID, r Revocation) 
 
 // askAboutRevocation repeats a request whose connection is lost. The revocation of a node's former key closes the
 // connections on which it travels.
-func (c *Control) askAboutRevocation(ctx context.Context, to peer.NodeID, req revokeRequest) (answer []byte, err error) {
+func (c *Control) askAboutRevocation(ctx context.Context, to peer.NodeID, req revokeRequest) (refusal string, err error) {
 	for range 3 {
-		answer, err = route.Ask(ctx, c.cfg.RPC, to, methodRevoke, route.MustJSON(req))
+		refusal, err = methodRevoke.Call(ctx, c.cfg.RPC.Briefly(), to, req)
 		if !errors.Is(err, peer.ErrUnreachable) || c.cfg.Members.Gone(to) {
 			break
 		}
 	}
-	return answer, err
+	return refusal, err
 }
 
 // checkUnused returns an error if a revocation may cut off a running node. Nobody could undo that without a majority.
@@ -99,32 +98,28 @@ func (c *Control) checkUnused(ctx context.Context, r Revocation) error {
 	return nil
 }
 
-func (c *Control) handleRevoke(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req revokeRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode revocation: %w", err)
-	}
+func (c *Control) handleRevoke(ctx context.Context, _ peer.NodeID, req revokeRequest) (string, error) {
 	if req.Cluster != c.cfg.Data.Record().Cluster {
-		return nil, fmt.Errorf("this node %w", layout.ErrOtherCluster)
+		return "", fmt.Errorf("this node %w", layout.ErrOtherCluster)
 	}
 	if req.Done != "" {
 		if err := c.Joiner.FetchLayout(ctx, req.Done); err != nil {
-			return nil, err
+			return "", err
 		}
 		c.cfg.FollowRevocations() // another goroutine may have got the layout first, and still be storing it
-		return nil, nil
+		return "", nil
 	}
-	var refusal []byte // read only if the change has ended
+	var refusal string // read only if the change has ended
 	_, err := c.System.Change(ctx, func(l *layout.Layout) *layout.Layout {
 		revoked, err := c.revokedAfter(l, req.Change)
 		if err != nil {
-			refusal = []byte(err.Error())
+			refusal = err.Error()
 			return l
 		}
 		return l.WithRevoked(revoked)
 	})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	return refusal, nil
 }

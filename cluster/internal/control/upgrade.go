@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -24,9 +23,9 @@ import (
 //
 // The rise to [layout.OldestLevel] needs no promises, because this program talks only to nodes that know that level.
 // So a dead node does not delay it. See [System.begin] and [Joiner.askForOldestLevel].
-const (
-	methodUpgrade = peer.Method("cluster/upgrade")
-	methodPromise = peer.Method("cluster/promise-level")
+var (
+	methodUpgrade = rpc.Declare[levelRequest, rpc.None]("cluster/upgrade", rpc.JSON)
+	methodPromise = rpc.Declare[levelRequest, rpc.None]("cluster/promise-level", rpc.JSON)
 )
 
 // levelRequest asks the leader of the system group to raise the format level, or a node to
@@ -60,7 +59,7 @@ func (j *Joiner) askForOldestLevel(ctx context.Context, l *layout.Layout) error 
 		if m.Cluster != l.Cluster || m.FormatLevel != layout.OldestLevel {
 			continue
 		}
-		_, err := j.rpc.Call(ctx, m.Name, methodUpgrade, route.MustJSON(levelRequest{Cluster: l.Cluster, FormatLevel: l.FormatLevel + 1}))
+		_, err := methodUpgrade.Call(ctx, j.rpc, m.Name, levelRequest{Cluster: l.Cluster, FormatLevel: l.FormatLevel + 1})
 		if err == nil {
 			return j.FetchLayout(ctx, m.Name)
 		}
@@ -74,7 +73,7 @@ func (j *Joiner) askForOldestLevel(ctx context.Context, l *layout.Layout) error 
 
 // AskToRaise asks the leader of the system group to raise the format level by one, to level.
 func (c *Control) AskToRaise(ctx context.Context, to peer.NodeID, cluster string, level int) error {
-	_, err := c.cfg.RPC.Call(ctx, to, methodUpgrade, route.MustJSON(levelRequest{Cluster: cluster, FormatLevel: level}))
+	_, err := methodUpgrade.Call(ctx, c.cfg.RPC, to, levelRequest{Cluster: cluster, FormatLevel: level})
 	return err
 }
 
@@ -156,7 +155,7 @@ func (u *Upgrades) raise(ctx context.Context, level int) error {
 	// nothing, but finds out whether all of them answer.
 	for _, wanted := range []int{level - 1, level} {
 		err := route.InParallel(len(promised), func(i int) error {
-			_, err := route.Ask(ctx, u.rpc, promised[i], methodPromise, route.MustJSON(levelRequest{Cluster: u.data.Record().Cluster, FormatLevel: wanted}))
+			_, err := methodPromise.Call(ctx, u.rpc.Briefly(), promised[i], levelRequest{Cluster: u.data.Record().Cluster, FormatLevel: wanted})
 			if err != nil {
 				err = fmt.Errorf("%s did not promise to support it: %w", promised[i], err)
 			}
@@ -181,18 +180,17 @@ func (u *Upgrades) raise(ctx context.Context, level int) error {
 	}
 	u.log.Info("raised the format level of the cluster; no node can go back to an older release of Reprise", "level", level)
 	// Gossip may be slower than the caller's next request, so all nodes that answer learn the level now.
-	raised := route.MustJSON(levelRequest{Cluster: l.Cluster, FormatLevel: level, Raised: true})
+	raised := levelRequest{Cluster: l.Cluster, FormatLevel: level, Raised: true}
 	return route.InParallel(len(promised), func(i int) error {
-		if _, err := route.Ask(ctx, u.rpc, promised[i], methodPromise, raised); err != nil {
+		if _, err := methodPromise.Call(ctx, u.rpc.Briefly(), promised[i], raised); err != nil {
 			u.log.Warn("could not tell a node of the new format level; it learns that by gossip", "peer", promised[i], "error", err)
 		}
 		return nil
 	})
 }
 
-func (u *Upgrades) handleUpgrade(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	req, err := u.decode(body)
-	if err != nil {
+func (u *Upgrades) handleUpgrade(ctx context.Context, _ peer.NodeID, req levelRequest) (rpc.None, error) {
+	if err := u.checkCluster(req); err != nil {
 		return nil, err
 	}
 	return nil, u.raise(ctx, req.FormatLevel)
@@ -200,9 +198,8 @@ func (u *Upgrades) handleUpgrade(ctx context.Context, _ peer.NodeID, body []byte
 
 // handlePromise promises that this node supports a level. The promise is on the disk when the
 // method returns.
-func (u *Upgrades) handlePromise(ctx context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	req, err := u.decode(body)
-	if err != nil {
+func (u *Upgrades) handlePromise(ctx context.Context, from peer.NodeID, req levelRequest) (rpc.None, error) {
+	if err := u.checkCluster(req); err != nil {
 		return nil, err
 	}
 	if req.FormatLevel > u.known {
@@ -214,12 +211,9 @@ func (u *Upgrades) handlePromise(ctx context.Context, from peer.NodeID, body []b
 	return nil, u.data.Update(func(r *local.Record) { r.Format = max(r.Format, req.FormatLevel) })
 }
 
-func (u *Upgrades) decode(body []byte) (req levelRequest, err error) {
-	if err := json.Unmarshal(body, &req); err != nil {
-		return req, fmt.Errorf("decode format level: %w", err)
-	}
+func (u *Upgrades) checkCluster(req levelRequest) error {
 	if req.Cluster != u.data.Record().Cluster {
-		return req, fmt.Errorf("raise the format level: this node %w", layout.ErrOtherCluster)
+		return fmt.Errorf("raise the format level: this node %w", layout.ErrOtherCluster)
 	}
-	return req, nil
+	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/layout"
 )
 
@@ -27,7 +26,7 @@ func TestLayoutForThePreviousRelease(t *testing.T) {
 	j := &Joiner{layouts: local.NewLayouts(data, older)}
 	j.layouts.OnChange = func() {}
 	j.layouts.Learn(l)
-	request := route.MustJSON(layoutRequest{older})
+	request := layoutRequest{older}
 	if _, err := j.handleLayout(t.Context(), "b", request); !errors.Is(err, layout.ErrOtherCluster) {
 		t.Errorf("at level %d: %v", l.FormatLevel, err)
 	}

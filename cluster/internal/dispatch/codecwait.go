@@ -5,13 +5,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-const methodCodecWait = peer.Method(executor.MethodCodecWait)
+var methodCodecWait = rpc.Declare[[]byte, []byte](executor.MethodCodecWait, rpc.Verbatim)
 
 // Bounds of the answer to [executor.MethodCodecWait].
 const (
@@ -32,7 +33,7 @@ func (h *Hosts) CodecWait(ctx context.Context, ref leader.InstanceRef, c history
 	case c.Node == string(h.self):
 		reason, _ = h.handleCodecWait(ctx, h.self, key)
 	case c.Node != "":
-		reason, _ = h.rpc.Call(ctx, peer.NodeID(c.Node), methodCodecWait, key)
+		reason, _ = methodCodecWait.Call(ctx, h.rpc, peer.NodeID(c.Node), key)
 	}
 	return strings.ToValidUTF8(history.Shorten(string(reason), maxCodecWaitBytes), "?")
 }

@@ -114,7 +114,7 @@ func New(c Config) *Hosts {
 
 // Serve sets what the parts answer to other nodes.
 func (h *Hosts) Serve() {
-	h.rpc.Handle(methodCodecWait, h.handleCodecWait)
+	methodCodecWait.Handle(h.rpc, h.handleCodecWait)
 	h.Dispatcher.Serve()
 	h.GoCode.Serve()
 	h.Pool.Serve()

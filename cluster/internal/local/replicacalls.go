@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 
@@ -13,13 +12,13 @@ import (
 )
 
 // The leader of a group asks other nodes to make, to compare and to remove their replicas.
-const (
-	MethodEnsure = peer.Method("cluster/ensure-replica")
-	MethodDrop   = peer.Method("cluster/drop-replica")
-	MethodFence  = peer.Method("cluster/fence-replica")
+var (
+	MethodEnsure = rpc.Declare[ReplicaRequest, raftlog.ServerID]("cluster/ensure-replica", rpc.JSON.AnsweredIn(rpc.Verbatim))
+	MethodDrop   = rpc.Declare[ReplicaRequest, rpc.None]("cluster/drop-replica", rpc.JSON)
+	MethodFence  = rpc.Declare[ReplicaRequest, raftlog.ServerID]("cluster/fence-replica", rpc.JSON.AnsweredIn(rpc.Verbatim))
 )
 
-// ReplicaRequest is the body of these calls.
+// ReplicaRequest is the request of these calls.
 type ReplicaRequest struct {
 	Cluster string
 	Group   uint32
@@ -31,27 +30,15 @@ type ReplicaRequest struct {
 
 // Serve answers these calls.
 func (rs *Replicas) Serve(r *rpc.Endpoint) {
-	r.Handle(MethodEnsure, rs.handleEnsure)
-	r.Handle(MethodDrop, rs.handleDrop)
-	r.Handle(MethodFence, rs.handleFence)
-}
-
-func decodeReplicaRequest(body []byte) (req ReplicaRequest, err error) {
-	if err := json.Unmarshal(body, &req); err != nil {
-		return req, fmt.Errorf("decode request: %w", err)
-	}
-	return req, nil
+	MethodEnsure.Handle(r, rs.handleEnsure)
+	MethodDrop.Handle(r, rs.handleDrop)
+	MethodFence.Handle(r, rs.handleFence)
 }
 
 // handleEnsure makes sure that this node has a replica of a group, and answers with the
 // replica's identity.
-func (rs *Replicas) handleEnsure(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	req, err := decodeReplicaRequest(body)
-	if err != nil {
-		return nil, err
-	}
-	id, err := rs.ensure(req.Cluster, req.Group, req.Server)
-	return []byte(id), err
+func (rs *Replicas) handleEnsure(_ context.Context, _ peer.NodeID, req ReplicaRequest) (raftlog.ServerID, error) {
+	return rs.ensure(req.Cluster, req.Group, req.Server)
 }
 
 func (rs *Replicas) ensure(cluster string, g uint32, by raftlog.ServerID) (raftlog.ServerID, error) {
@@ -105,29 +92,21 @@ func (rs *Replicas) removeLocked(g uint32) error {
 
 // handleFence learns which replica leads a recovered group, and answers with the identity of
 // this node's own replica, if it has one.
-func (rs *Replicas) handleFence(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	req, err := decodeReplicaRequest(body)
-	if err != nil {
-		return nil, err
-	}
+func (rs *Replicas) handleFence(_ context.Context, _ peer.NodeID, req ReplicaRequest) (raftlog.ServerID, error) {
 	rs.starting.Lock()
 	defer rs.starting.Unlock()
 	if rs.data.Record().Cluster != req.Cluster {
-		return nil, fmt.Errorf("node %s %w", rs.self, layout.ErrOtherCluster)
+		return "", fmt.Errorf("node %s %w", rs.self, layout.ErrOtherCluster)
 	}
 	rs.supersedeLocked(req.Group, req.Server)
 	if r := rs.Get(req.Group); r != nil {
-		return []byte(r.Group.Server()), nil
+		return r.Group.Server(), nil
 	}
-	return nil, nil
+	return "", nil
 }
 
 // handleDrop removes a replica that its group has removed.
-func (rs *Replicas) handleDrop(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	req, err := decodeReplicaRequest(body)
-	if err != nil {
-		return nil, err
-	}
+func (rs *Replicas) handleDrop(_ context.Context, _ peer.NodeID, req ReplicaRequest) (rpc.None, error) {
 	rs.starting.Lock()
 	defer rs.starting.Unlock()
 	r := rs.Get(req.Group)

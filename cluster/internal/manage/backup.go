@@ -9,8 +9,6 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/backups"
 	"github.com/reprise-run/reprise/cluster/internal/control"
@@ -46,10 +44,10 @@ type Backups struct {
 
 // A backup reads the state of all partitions at one cut; partition/leader/cuts.go says why that is
 // consistent. The leaders' nodes hold these states until the backup has read them.
-const (
-	methodCut        = peer.Method("partition/cut")
-	methodReadBackup = peer.Method("backup/read")
-	methodEndBackup  = peer.Method("backup/end")
+var (
+	methodCut        = rpc.Declare[CutRequest, CutAnswer]("partition/cut", rpc.JSON)
+	methodReadBackup = rpc.Declare[BackupRead, BackupPage]("backup/read", rpc.Msgpack)
+	methodEndBackup  = rpc.Declare[uint64, rpc.None]("backup/end", rpc.JSON)
 )
 
 // cutTries bounds how often a backup begins again because a partition got another leader, or could not
@@ -209,13 +207,9 @@ func (bk *Backups) cutOne(ctx context.Context, req CutRequest) (answer CutAnswer
 			answer, err = bk.cutHere(ctx, l, req)
 			return err
 		},
-		func(ctx context.Context, to peer.NodeID) error {
-			b, err := bk.rpc.Call(ctx, to, methodCut, route.MustJSON(req))
-			if err != nil {
-				return err
-			}
-			answer = CutAnswer{}
-			return json.Unmarshal(b, &answer)
+		func(ctx context.Context, to peer.NodeID) (err error) {
+			answer, err = methodCut.Call(ctx, bk.rpc, to, req)
+			return err
 		})
 	if err != nil {
 		return answer, fmt.Errorf("begin a backup of partition %d: %w", req.Partition, err)
@@ -246,20 +240,12 @@ func (bk *Backups) cutHere(ctx context.Context, l *leader.Leader, req CutRequest
 	return answer, nil
 }
 
-func (bk *Backups) handleCut(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req CutRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request: %w", err)
-	}
+func (bk *Backups) handleCut(ctx context.Context, _ peer.NodeID, req CutRequest) (CutAnswer, error) {
 	l, _ := bk.router.Here(req.Partition)
 	if l == nil {
-		return nil, bk.router.NotHere(req.Partition)
+		return CutAnswer{}, bk.router.NotHere(req.Partition)
 	}
-	answer, err := bk.cutHere(ctx, l, req)
-	if err != nil {
-		return nil, err
-	}
-	return route.MustJSON(answer), nil
+	return bk.cutHere(ctx, l, req)
 }
 
 // ReadBackup returns a page of a partition. Errors: ErrCutGone, ErrUnavailable.
@@ -268,11 +254,7 @@ func (bk *Backups) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, 
 	if to == bk.self {
 		return bk.readHeld(req)
 	}
-	body, err := msgpack.Marshal(req)
-	if err != nil {
-		return BackupPage{}, fmt.Errorf("encode request: %w", err)
-	}
-	b, err := bk.rpc.CallBulk(ctx, to, methodReadBackup, body)
+	page, err := methodReadBackup.Call(ctx, rpc.CallerFunc(bk.rpc.CallBulk), to, req)
 	if rpc.Retryable(err) {
 		kind := rpc.ErrUnavailable
 		if bk.members.Gone(to) {
@@ -280,14 +262,7 @@ func (bk *Backups) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, 
 		}
 		return BackupPage{}, fmt.Errorf("%w: %w", kind, err)
 	}
-	if err != nil {
-		return BackupPage{}, err
-	}
-	var page BackupPage
-	if err := msgpack.Unmarshal(b, &page); err != nil {
-		return BackupPage{}, fmt.Errorf("decode answer: %w", err)
-	}
-	return page, nil
+	return page, err
 }
 
 // readHeld reads a page of a state that this node holds.
@@ -309,16 +284,8 @@ func (bk *Backups) readHeld(req BackupRead) (_ BackupPage, err error) {
 	return page, err
 }
 
-func (bk *Backups) handleReadBackup(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req BackupRead
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request: %w", err)
-	}
-	page, err := bk.readHeld(req)
-	if err != nil {
-		return nil, err
-	}
-	return msgpack.Marshal(&page)
+func (bk *Backups) handleReadBackup(_ context.Context, _ peer.NodeID, req BackupRead) (BackupPage, error) {
+	return bk.readHeld(req)
 }
 
 // EndBackup lets all nodes forget the states at a cut. Those that do not hear of it forget them by
@@ -327,7 +294,7 @@ func (bk *Backups) EndBackup(ctx context.Context, cut uint64) {
 	var wg sync.WaitGroup
 	for _, m := range bk.members.Others() {
 		wg.Go(func() {
-			if _, err := route.Ask(ctx, bk.rpc, m.Name, methodEndBackup, route.MustJSON(cut)); err != nil {
+			if _, err := methodEndBackup.Call(ctx, bk.rpc.Briefly(), m.Name, cut); err != nil {
 				bk.log.Debug("could not tell a node that a backup has ended", "peer", m.Name, "error", err)
 			}
 		})
@@ -336,11 +303,7 @@ func (bk *Backups) EndBackup(ctx context.Context, cut uint64) {
 	wg.Wait()
 }
 
-func (bk *Backups) handleEndBackup(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var cut uint64
-	if err := json.Unmarshal(body, &cut); err != nil {
-		return nil, fmt.Errorf("decode request: %w", err)
-	}
+func (bk *Backups) handleEndBackup(_ context.Context, _ peer.NodeID, cut uint64) (rpc.None, error) {
 	bk.held.DropCut(cut)
 	return nil, nil
 }

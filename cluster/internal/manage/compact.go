@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -13,9 +12,9 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
-const (
-	methodBarrier = peer.Method("partition/barrier")
-	methodCompact = peer.Method("cluster/compact")
+var (
+	methodBarrier = rpc.Declare[uint32, uint64]("partition/barrier", rpc.JSON)
+	methodCompact = rpc.Declare[compactRequest, Compacted]("cluster/compact", rpc.JSON)
 )
 
 // Compacted says how many bytes a node had on its disk before and after [Admin.CompactNode].
@@ -49,11 +48,8 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 	if to == ad.self {
 		return ad.compactHere(ctx, req)
 	}
-	var done Compacted
-	b, err := ad.rpc.Call(ctx, to, methodCompact, route.MustJSON(req))
-	if err == nil {
-		err = json.Unmarshal(b, &done)
-	} else if rpc.Retryable(err) {
+	done, err := methodCompact.Call(ctx, ad.rpc, to, req)
+	if rpc.Retryable(err) {
 		err = fmt.Errorf("%w: %w", rpc.ErrUnavailable, err)
 	}
 	if err != nil {
@@ -70,12 +66,9 @@ func (ad *Admin) barrier(ctx context.Context, partition uint32) (index uint64, e
 			index, err = ad.barrierHere(ctx, l, partition)
 			return err
 		},
-		func(ctx context.Context, to peer.NodeID) error {
-			b, err := ad.rpc.Call(ctx, to, methodBarrier, route.MustJSON(partition))
-			if err != nil {
-				return err
-			}
-			return json.Unmarshal(b, &index)
+		func(ctx context.Context, to peer.NodeID) (err error) {
+			index, err = methodBarrier.Call(ctx, ad.rpc, to, partition)
+			return err
 		})
 	if err != nil {
 		return 0, fmt.Errorf("write a barrier to the log of partition %d: %w", partition, err)
@@ -99,20 +92,12 @@ func (ad *Admin) barrierHere(ctx context.Context, l *leader.Leader, partition ui
 	return index, nil
 }
 
-func (ad *Admin) handleBarrier(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var partition uint32
-	if err := json.Unmarshal(body, &partition); err != nil {
-		return nil, fmt.Errorf("decode request: %w", err)
-	}
+func (ad *Admin) handleBarrier(ctx context.Context, _ peer.NodeID, partition uint32) (uint64, error) {
 	l, _ := ad.router.Here(partition)
 	if l == nil {
-		return nil, ad.router.NotHere(partition)
+		return 0, ad.router.NotHere(partition)
 	}
-	index, err := ad.barrierHere(ctx, l, partition)
-	if err != nil {
-		return nil, err
-	}
-	return route.MustJSON(index), nil
+	return ad.barrierHere(ctx, l, partition)
 }
 
 // compactHere compacts the stores of this node.
@@ -133,14 +118,6 @@ func (ad *Admin) compactHere(ctx context.Context, req compactRequest) (done Comp
 	return done, nil
 }
 
-func (ad *Admin) handleCompact(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req compactRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request: %w", err)
-	}
-	done, err := ad.compactHere(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return route.MustJSON(done), nil
+func (ad *Admin) handleCompact(ctx context.Context, _ peer.NodeID, req compactRequest) (Compacted, error) {
+	return ad.compactHere(ctx, req)
 }

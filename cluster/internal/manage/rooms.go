@@ -121,9 +121,9 @@ func New(c Config) *Rooms {
 // Serve sets what the rooms answer to other nodes.
 func (m *Rooms) Serve() {
 	r := m.Admin.rpc
-	r.Handle(methodCut, m.Backups.handleCut)
-	r.Handle(methodReadBackup, m.Backups.handleReadBackup)
-	r.Handle(methodEndBackup, m.Backups.handleEndBackup)
-	r.Handle(methodBarrier, m.Admin.handleBarrier)
-	r.Handle(methodCompact, m.Admin.handleCompact)
+	methodCut.Handle(r, m.Backups.handleCut)
+	methodReadBackup.Handle(r, m.Backups.handleReadBackup)
+	methodEndBackup.Handle(r, m.Backups.handleEndBackup)
+	methodBarrier.Handle(r, m.Admin.handleBarrier)
+	methodCompact.Handle(r, m.Admin.handleCompact)
 }

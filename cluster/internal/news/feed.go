@@ -77,7 +77,7 @@ func New(c Config) *Feed {
 }
 
 // Serve answers the feeds of other nodes.
-func (f *Feed) Serve() { f.pulses.rpc.Handle(methodPulse, f.pulses.handle) }
+func (f *Feed) Serve() { methodPulse.Handle(f.pulses.rpc, f.pulses.handle) }
 
 // Meter returns m, extended to make news of each commit.
 func (f *Feed) Meter(m leader.Meter) leader.Meter { return pulseMeter{m, &f.pulses.committed} }

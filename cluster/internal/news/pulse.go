@@ -2,20 +2,18 @@ package news
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
+var methodPulse = rpc.Declare[pulse, pulse]("cluster/pulse", rpc.JSON)
+
 const (
-	methodPulse = peer.Method("cluster/pulse")
 	// pulseRest is after how long a node answers although nothing has changed. So the other node notices
 	// a lost question.
 	pulseRest = 5 * time.Second
@@ -58,23 +56,11 @@ func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pul
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	answer, err := ps.rpc.Call(ctx, node, methodPulse, route.MustJSON(seen))
-	if err != nil {
-		return pulse{}, err
-	}
-	if err := json.Unmarshal(answer, &p); err != nil {
-		return pulse{}, fmt.Errorf("decode the pulse of %s: %w", node, err)
-	}
-	return p, nil
+	return methodPulse.Call(ctx, ps.rpc, node, seen)
 }
 
-func (ps *pulses) handle(ctx context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var seen pulse
-	if err := json.Unmarshal(body, &seen); err != nil {
-		return nil, fmt.Errorf("decode the pulse that %s has seen: %w", from, err)
-	}
-	p, err := ps.nextHere(ctx, seen)
-	return route.MustJSON(p), err
+func (ps *pulses) handle(ctx context.Context, _ peer.NodeID, seen pulse) (pulse, error) {
+	return ps.nextHere(ctx, seen)
 }
 
 func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -290,14 +289,14 @@ func TestLateDrop(t *testing.T) {
 		}
 		drop := local.ReplicaRequest{Cluster: d.ID, Group: g, Server: id, After: group.Stats().LastIndex}
 		w.eventually(leads, "it votes again", func(d cluster.Description) bool { return allVote(d, 3) })
-		if _, err := leads.RPC.Call(t.Context(), follower.self, local.MethodDrop, route.MustJSON(drop)); err != nil {
+		if _, err := local.MethodDrop.Call(t.Context(), leads.RPC, follower.self, drop); err != nil {
 			t.Fatal(err)
 		}
 		if r := follower.groups()[g]; r == nil || r.Server() != id {
 			t.Fatalf("the replica was deleted: %v", r)
 		}
 		drop.After = group.Stats().LastIndex
-		if _, err := leads.RPC.Call(t.Context(), follower.self, local.MethodDrop, route.MustJSON(drop)); err != nil {
+		if _, err := local.MethodDrop.Call(t.Context(), leads.RPC, follower.self, drop); err != nil {
 			t.Fatal(err)
 		}
 		if r := follower.groups()[g]; r != nil {

@@ -86,7 +86,7 @@ func TestImpostors(t *testing.T) {
 			n2, _ := speaker(t, "n2", c.files, address, io.Discard)
 			var calls sync.WaitGroup
 			defer calls.Wait()
-			_, err := rpc.New(t.Context(), n2, &calls).Call(t.Context(), "n1", local.MethodDrop, drop)
+			_, err := rpc.New(t.Context(), n2, &calls).Call(t.Context(), "n1", local.MethodDrop.Name(), drop)
 			if c.refusal == "" {
 				// So the others were refused because of who they are.
 				if err != nil || node.Replicas.Get(1) != nil {

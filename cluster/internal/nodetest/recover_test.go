@@ -179,7 +179,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		var stray []uint32
 		for _, g := range l.Groups() {
 			if p, _ := l.Group(g); !slices.Contains(p.Replicas, "d") {
-				if _, err := w.nodes["d"].RPC.Call(t.Context(), "d", local.MethodEnsure, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: g})); err != nil {
+				if _, err := local.MethodEnsure.Call(t.Context(), w.nodes["d"].RPC, "d", local.ReplicaRequest{Cluster: l.Cluster, Group: g}); err != nil {
 					t.Fatal(err)
 				}
 				stray = append(stray, g)

@@ -11,16 +11,17 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/peer"
 )
+
+// methodReleases returns all sightings that a node knows.
+var methodReleases = rpc.Declare[rpc.None, []byte]("entities/releases", rpc.Verbatim)
 
 const (
 	// ReleasesFile has [Releases.Encode] in a data directory.
 	ReleasesFile = "entity-releases"
-	// methodReleases returns all sightings that a node knows.
-	methodReleases = peer.Method("entities/releases")
 	// Beyond these bounds, what has been absent longest is forgotten.
 	maxReleases    = 32 // of one name
 	maxEntityNames = 4096

@@ -23,10 +23,11 @@ import (
 // Each node sees all workers, and notes their names in a file. It asks each new process of another node for its
 // names. So a node that is new, was down or has lost the file learns what it has missed.
 
+// methodNames returns all uses that a node knows.
+var methodNames = rpc.Declare[rpc.None, []byte]("go-workers/names", rpc.Verbatim)
+
 const (
 	namesFile = "go-workers"
-	// methodNames returns all uses that a node knows.
-	methodNames = peer.Method("go-workers/names")
 	// prunePause is how often a node frees old names, and stores that the others are still in use.
 	prunePause = time.Hour
 	// [Index.LearnPatiently] has learnTries of learnTimeout each, with learnPause before each.
@@ -107,8 +108,8 @@ func (x *Index) load(file string, merge func([]byte) error) error {
 
 // Serve answers the calls of other nodes.
 func (x *Index) Serve() {
-	x.cfg.RPC.Handle(methodNames, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.encode() })
-	x.cfg.RPC.Handle(methodReleases, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.Releases.Encode() })
+	methodNames.Handle(x.cfg.RPC, func(context.Context, peer.NodeID, rpc.None) ([]byte, error) { return x.encode() })
+	methodReleases.Handle(x.cfg.RPC, func(context.Context, peer.NodeID, rpc.None) ([]byte, error) { return x.Releases.Encode() })
 }
 
 // Learn adds the names and releases that another node knows.
@@ -116,8 +117,8 @@ func (x *Index) Learn(ctx context.Context, from peer.NodeID) error {
 	return errors.Join(x.learn(ctx, from, methodReleases, x.Releases.merge), x.learn(ctx, from, methodNames, x.merge))
 }
 
-func (x *Index) learn(ctx context.Context, from peer.NodeID, method peer.Method, merge func([]byte) error) error {
-	b, err := x.cfg.RPC.Call(ctx, from, method, nil)
+func (x *Index) learn(ctx context.Context, from peer.NodeID, method rpc.Method[rpc.None, []byte], merge func([]byte) error) error {
+	b, err := method.Call(ctx, x.cfg.RPC, from, nil)
 	if err != nil || len(b) == 0 {
 		return err
 	}

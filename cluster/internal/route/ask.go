@@ -1,25 +1,13 @@
 package route
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
-	"time"
-
-	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// Ask calls another node with a control message, and waits for at most three seconds.
-func Ask(ctx context.Context, r *rpc.Endpoint, to peer.NodeID, method peer.Method, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	return r.Call(ctx, to, method, body)
-}
-
-// MustJSON encodes a control message. It panics if the type cannot be encoded.
+// MustJSON encodes a value of our own. It panics if the type cannot be encoded.
 func MustJSON(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {

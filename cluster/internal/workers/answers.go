@@ -63,7 +63,7 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	}
 	var unreached error
 	for _, node := range nodes {
-		found, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience)
+		found, err := methodAnswer.Call(ctx, p.cfg.RPC.Within(callPatience), node, f)
 		if found || errors.Is(err, leader.ErrInvalid) {
 			return err
 		}
@@ -87,11 +87,11 @@ func (p *Pool) AnswerRefused(ctx context.Context, a Answer, refusal error) (err 
 		p.refusedWithoutToken(a, refusal)
 		return nil
 	}
-	if found, _ := p.handleRefused(ctx, a); found {
+	if found, _ := p.handleRefused(ctx, p.cfg.Self, a); found {
 		return nil
 	}
 	for _, node := range p.nodesFor(a) { // at most one
-		_, err = call[bool](ctx, p.cfg, node, methodRefused, a, callPatience)
+		_, err = methodRefused.Call(ctx, p.cfg.RPC.Within(callPatience), node, a)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (p *Pool) refusedWithoutToken(a Answer, refusal error) {
 	}
 }
 
-func (p *Pool) handleRefused(_ context.Context, a Answer) (found bool, _ error) {
+func (p *Pool) handleRefused(_ context.Context, _ peer.NodeID, a Answer) (found bool, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	le := p.byToken[a.Token]
@@ -146,7 +146,7 @@ func nodeOfToken(token string) peer.NodeID {
 	return peer.NodeID(name)
 }
 
-func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, err error) {
+func (p *Pool) handleAnswer(_ context.Context, _ peer.NodeID, f forwardedAnswer) (found bool, err error) {
 	if !f.Abandons {
 		if f.Answer.Message, err = decodeAnswer(f.Answer.Kind, f.Encoded); err != nil {
 			return false, err

@@ -243,7 +243,7 @@ func (d *Directory) NodesChanged() {
 
 // handleRoster reports whether it has taken a roster. It refuses one of a process that it does not know, because
 // that may be older than the one that it has.
-func (d *Directory) handleRoster(_ context.Context, r roster) (bool, error) {
+func (d *Directory) handleRoster(_ context.Context, _ peer.NodeID, r roster) (bool, error) {
 	if d.cfg.Processes()[r.Node] != r.Process {
 		return false, nil
 	}
@@ -337,7 +337,7 @@ func (d *Directory) tell(before map[uint64]uint64) (after map[uint64]uint64, all
 	for node, process := range alive {
 		wg.Go(func() {
 			if node != d.cfg.Self && before[process] != own.Version {
-				if taken, err := call[bool](d.cfg.Ctx, d.cfg, node, methodRoster, own, callPatience); !taken {
+				if taken, err := methodRoster.Call(d.cfg.Ctx, d.cfg.RPC.Within(callPatience), node, own); !taken {
 					d.cfg.Log.Debug("node did not take the list of workers", "peer", node, "error", err)
 					return
 				}

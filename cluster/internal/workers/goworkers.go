@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // Go workers speak another protocol, and are not in the pool. But they are in the rosters, so the directory knows them.
@@ -38,7 +39,7 @@ func (c *Config) hubsWithSides() (hubs []history.TaskHub) {
 // runningOnSides says what side connections run, by their IDs.
 type runningOnSides map[string][history.WorkKinds]int
 
-func (in *Inspector) handleSides(_ context.Context, hub history.TaskHub) (runningOnSides, error) {
+func (in *Inspector) handleSides(_ context.Context, _ peer.NodeID, hub history.TaskHub) (runningOnSides, error) {
 	return in.sidesHere(hub), nil
 }
 
@@ -55,7 +56,7 @@ func (in *Inspector) sidesHere(hub history.TaskHub) runningOnSides {
 // sidesEverywhere asks all nodes for their side connections.
 func (in *Inspector) sidesEverywhere(ctx context.Context, hub history.TaskHub) runningOnSides {
 	running := in.sidesHere(hub)
-	for _, there := range askOthers[runningOnSides](ctx, in, hub, methodSides, hub) {
+	for _, there := range askOthers(ctx, in, hub, methodSides, hub) {
 		maps.Copy(running, there)
 	}
 	return running

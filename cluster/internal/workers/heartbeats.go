@@ -51,7 +51,7 @@ func (p *Pool) KeepAlive(t history.AttemptToken) (stop func()) {
 
 // renewAnywhere is [Pool.renew] on whichever node has the lease. The token does not name it.
 func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
-	if limit, _ := p.renew(p.cfg.Ctx, t); limit > 0 {
+	if limit, _ := p.renew(p.cfg.Ctx, p.cfg.Self, t); limit > 0 {
 		return limit
 	}
 	nodes := p.directory.otherNodes(t.Hub)
@@ -61,7 +61,7 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 	limits := make(chan time.Duration, len(nodes))
 	for _, node := range nodes {
 		go func() {
-			limit, err := call[time.Duration](p.cfg.Ctx, p.cfg, node, methodRenew, t, beatPatience)
+			limit, err := methodRenew.Call(p.cfg.Ctx, p.cfg.RPC.Within(beatPatience), node, t)
 			if err != nil { // the next heartbeat tries again
 				p.cfg.Log.Debug("failed to pass a heartbeat on", "to", node, "instance", string(t.Instance), "error", err)
 			}
@@ -77,7 +77,7 @@ func (p *Pool) renewAnywhere(t history.AttemptToken) time.Duration {
 }
 
 // renew notes a heartbeat of an attempt, and returns how long it may now be silent; 0 if no worker of this node has it.
-func (p *Pool) renew(_ context.Context, t history.AttemptToken) (time.Duration, error) {
+func (p *Pool) renew(_ context.Context, _ peer.NodeID, t history.AttemptToken) (time.Duration, error) {
 	p.witness.noteBeat(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()

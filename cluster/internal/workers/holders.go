@@ -112,7 +112,7 @@ func (k *keptAnswers) drop(i int) {
 }
 
 // handleHeld lists the entities of a partition and task hub for which there is a [holding].
-func (p *Pool) handleHeld(_ context.Context, of surveyKey) (all []history.InstanceID, _ error) {
+func (p *Pool) handleHeld(_ context.Context, _ peer.NodeID, of surveyKey) (all []history.InstanceID, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, le := range p.holders() {
@@ -131,7 +131,7 @@ func (p *Pool) handleHeld(_ context.Context, of surveyKey) (all []history.Instan
 	return all, nil
 }
 
-func (p *Pool) handleHolder(_ context.Context, entity itemKey) (h holding, _ error) {
+func (p *Pool) handleHolder(_ context.Context, _ peer.NodeID, entity itemKey) (h holding, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if slices.ContainsFunc(p.holders(), func(le *lease) bool { return entityOf(le.item) == entity }) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -21,14 +22,14 @@ type Inspector struct {
 
 // List returns the workers of a task hub on all nodes, by node. Nodes that do not answer are left out.
 func (in *Inspector) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	elsewhere := askOthers[[]history.Worker](ctx, in, hub, methodList, hub)
+	elsewhere := askOthers(ctx, in, hub, methodList, hub)
 	all := append(slices.Concat(elsewhere...), in.pool.listHere(hub)...)
 	in.addSides(ctx, hub, all)
 	slices.SortStableFunc(all, func(a, b history.Worker) int { return cmp.Compare(a.Node, b.Node) })
 	return all, ctx.Err()
 }
 
-func (in *Inspector) handleList(_ context.Context, hub history.TaskHub) ([]history.Worker, error) {
+func (in *Inspector) handleList(_ context.Context, _ peer.NodeID, hub history.TaskHub) ([]history.Worker, error) {
 	return in.pool.listHere(hub), nil
 }
 
@@ -70,12 +71,12 @@ func (in *Inspector) WorkerOf(ctx context.Context, hub history.TaskHub, id histo
 	}
 	w := in.pool.workerHere(key)
 	if w == nil {
-		w = cmp.Or(askOthers[*history.Worker](ctx, in, hub, methodWorkerOf, key)...)
+		w = cmp.Or(askOthers(ctx, in, hub, methodWorkerOf, key)...)
 	}
 	return in.whole(ctx, w)
 }
 
-func (in *Inspector) handleWorkerOf(_ context.Context, key itemKey) (*history.Worker, error) {
+func (in *Inspector) handleWorkerOf(_ context.Context, _ peer.NodeID, key itemKey) (*history.Worker, error) {
 	return in.pool.workerHere(key), nil
 }
 
@@ -104,15 +105,15 @@ func (p *Pool) workerHere(key itemKey) *history.Worker {
 }
 
 // askOthers calls all other nodes that have workers of a task hub. The reply of a node that does not answer is empty.
-func askOthers[Reply any](ctx context.Context, in *Inspector, hub history.TaskHub, method peer.Method, req any) []Reply {
+func askOthers[Request, Reply any](ctx context.Context, in *Inspector, hub history.TaskHub, method rpc.Method[Request, Reply], req Request) []Reply {
 	nodes := in.directory.otherNodes(hub)
 	replies := make([]Reply, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			reply, err := call[Reply](ctx, in.cfg, node, method, req, callPatience)
+			reply, err := method.Call(ctx, in.cfg.RPC.Within(callPatience), node, req)
 			if err != nil {
-				in.cfg.Log.Debug("node did not answer about its workers", "peer", node, "method", method, "error", err)
+				in.cfg.Log.Debug("node did not answer about its workers", "peer", node, "method", method.Name(), "error", err)
 				return
 			}
 			replies[i] = reply

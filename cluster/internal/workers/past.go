@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -61,7 +62,7 @@ func (p *Pool) findPast(ctx context.Context, from Caller, key itemKey) ([]byte, 
 		return newest.Events, nil
 	}
 	for _, node := range p.directory.otherNodes(key.Hub) {
-		there, err := call[past](ctx, p.cfg, node, methodPast, key, p.cfg.StepTimeout)
+		there, err := methodPast.Call(ctx, p.cfg.RPC.Within(p.cfg.StepTimeout), node, key)
 		if err != nil {
 			return nil, fmt.Errorf("%w: find the work item: %w", rpc.ErrUnavailable, err)
 		}
@@ -75,7 +76,9 @@ func (p *Pool) findPast(ctx context.Context, from Caller, key itemKey) ([]byte, 
 	return newest.Events, nil
 }
 
-func (p *Pool) handlePast(_ context.Context, key itemKey) (past, error) { return p.pastHere(key), nil }
+func (p *Pool) handlePast(_ context.Context, _ peer.NodeID, key itemKey) (past, error) {
+	return p.pastHere(key), nil
+}
 
 func (p *Pool) pastHere(key itemKey) (newest past) {
 	p.mu.Lock()

@@ -26,7 +26,7 @@ type restartAnswer struct {
 	Left time.Duration
 }
 
-func (p *Pool) handleRestart(context.Context, struct{}) (a restartAnswer, _ error) {
+func (p *Pool) handleRestart(context.Context, peer.NodeID, struct{}) (a restartAnswer, _ error) {
 	a.Hubs, a.Left = p.AfterRestart()
 	return a, nil
 }
@@ -62,7 +62,7 @@ func (e *Executor) restartGrace(hub history.TaskHub) time.Time {
 		if node == e.cfg.Self || !time.Now().Before(until) {
 			continue
 		}
-		a, err := call[restartAnswer](e.cfg.Ctx, e.cfg, node, methodRestart, struct{}{}, beatPatience)
+		a, err := methodRestart.Call(e.cfg.Ctx, e.cfg.RPC.Within(beatPatience), node, struct{}{})
 		if err != nil { // so it is no witness either
 			e.cfg.Log.Debug("node did not say whether it has restarted", "peer", node, "error", err)
 			continue

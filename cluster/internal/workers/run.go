@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -26,7 +27,7 @@ type turnstile struct {
 	waiting, passed int
 }
 
-func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err error) {
+func (p *Pool) handleRun(ctx context.Context, _ peer.NodeID, req runRequest) (r reply, err error) {
 	if r = p.run(ctx, req); r.answer != nil {
 		r.Encoded, err = proto.Marshal(r.answer)
 		return r, err

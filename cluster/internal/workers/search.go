@@ -190,7 +190,7 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	defer cancel()
 	defer context.AfterFunc(c.node, cancel)()
 	began := time.Now()
-	r, err := call[reply](whileAlive, e.cfg, peer.NodeID(c.Node), methodRun, req, longestRun)
+	r, err := methodRun.Call(whileAlive, e.cfg.RPC.Within(longestRun), peer.NodeID(c.Node), req)
 	if err != nil && req.Item.mayAct() { // the worker may have the operations
 		grace := e.pool.Grace()
 		if time.Since(began) < slowOperations { // the node may have been gone before

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -155,15 +156,15 @@ func (e *Executor) awaitHolders(ctx context.Context, nodes []peer.NodeID, it *it
 // insist asks a node, which may be this one, until it answers. The reply is empty if that takes longer than limit, or
 // longer than grace if the node seems dead or has no workers of the task hub. It may only be cut off.
 func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.NodeID, hub history.TaskHub, limit, grace time.Duration,
-	method peer.Method, here func(context.Context, Request) (Reply, error), req Request) (none Reply) {
+	method rpc.Method[Request, Reply], here func(context.Context, peer.NodeID, Request) (Reply, error), req Request) (none Reply) {
 	ask := here
 	if node != e.cfg.Self {
-		ask = func(ctx context.Context, req Request) (Reply, error) {
-			return call[Reply](ctx, e.cfg, node, method, req, callPatience)
+		ask = func(ctx context.Context, _ peer.NodeID, req Request) (Reply, error) {
+			return method.Call(ctx, e.cfg.RPC.Within(callPatience), node, req)
 		}
 	}
 	for began := time.Now(); ; {
-		reply, err := ask(ctx, req)
+		reply, err := ask(ctx, e.cfg.Self, req)
 		if err == nil {
 			return reply
 		}

@@ -178,7 +178,7 @@ func (wt *witness) tellAll(ctx context.Context, f forwardedAnswer, asked []peer.
 			continue
 		}
 		wg.Go(func() {
-			if found, err := call[bool](ctx, wt.cfg, node, methodAnswer, f, callPatience); err != nil {
+			if found, err := methodAnswer.Call(ctx, wt.cfg.RPC.Within(callPatience), node, f); err != nil {
 				wt.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
 			} else if found {
 				known.Store(true)
@@ -216,7 +216,7 @@ func (wt *witness) offerAnswer(f forwardedAnswer) {
 		if wt.cfg.Processes()[node] == 0 {
 			continue
 		}
-		_, err := call[bool](ctx, wt.cfg, node, methodAnswer, f, callPatience)
+		_, err := methodAnswer.Call(ctx, wt.cfg.RPC.Within(callPatience), node, f)
 		if err == nil {
 			return
 		}

@@ -2,12 +2,9 @@ package workers
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
@@ -74,19 +71,19 @@ type Config struct {
 }
 
 // The calls between nodes.
-const (
-	methodRoster   = peer.Method("workers/roster")
-	methodSides    = peer.Method("workers/sides") // only for a worker that has some
-	methodList     = peer.Method("workers/list")
-	methodWorkerOf = peer.Method("workers/worker-of")
-	methodRun      = peer.Method("workers/run")
-	methodAnswer   = peer.Method("workers/answer")
-	methodPast     = peer.Method("workers/past")
-	methodHeld     = peer.Method("workers/held")
-	methodHolder   = peer.Method("workers/holder")
-	methodRefused  = peer.Method("workers/refused")
-	methodRestart  = peer.Method("workers/restart")
-	methodRenew    = peer.Method("workers/renew")
+var (
+	methodRoster   = rpc.Declare[roster, bool]("workers/roster", rpc.Msgpack)
+	methodSides    = rpc.Declare[history.TaskHub, runningOnSides]("workers/sides", rpc.Msgpack) // only for a worker that has some
+	methodList     = rpc.Declare[history.TaskHub, []history.Worker]("workers/list", rpc.Msgpack)
+	methodWorkerOf = rpc.Declare[itemKey, *history.Worker]("workers/worker-of", rpc.Msgpack)
+	methodRun      = rpc.Declare[runRequest, reply]("workers/run", rpc.Msgpack)
+	methodAnswer   = rpc.Declare[forwardedAnswer, bool]("workers/answer", rpc.Msgpack)
+	methodPast     = rpc.Declare[itemKey, past]("workers/past", rpc.Msgpack)
+	methodHeld     = rpc.Declare[surveyKey, []history.InstanceID]("workers/held", rpc.Msgpack)
+	methodHolder   = rpc.Declare[itemKey, holding]("workers/holder", rpc.Msgpack)
+	methodRefused  = rpc.Declare[Answer, bool]("workers/refused", rpc.Msgpack)
+	methodRestart  = rpc.Declare[struct{}, restartAnswer]("workers/restart", rpc.Msgpack)
+	methodRenew    = rpc.Declare[history.AttemptToken, time.Duration]("workers/renew", rpc.Msgpack)
 )
 
 // callPatience is how long a call to another node may take if it waits for no worker.
@@ -108,18 +105,18 @@ func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 
 // Serve answers the calls of other nodes.
 func (p *Pool) Serve() {
-	handle(p.cfg, methodRoster, p.directory.handleRoster)
-	handle(p.cfg, methodList, p.Inspector.handleList)
-	handle(p.cfg, methodSides, p.Inspector.handleSides)
-	handle(p.cfg, methodWorkerOf, p.Inspector.handleWorkerOf)
-	handle(p.cfg, methodRun, p.handleRun)
-	handle(p.cfg, methodAnswer, p.handleAnswer)
-	handle(p.cfg, methodRefused, p.handleRefused)
-	handle(p.cfg, methodRenew, p.renew)
-	handle(p.cfg, methodPast, p.handlePast)
-	handle(p.cfg, methodRestart, p.handleRestart)
-	handle(p.cfg, methodHeld, p.handleHeld)
-	handle(p.cfg, methodHolder, p.handleHolder)
+	methodRoster.Handle(p.cfg.RPC, p.directory.handleRoster)
+	methodList.Handle(p.cfg.RPC, p.Inspector.handleList)
+	methodSides.Handle(p.cfg.RPC, p.Inspector.handleSides)
+	methodWorkerOf.Handle(p.cfg.RPC, p.Inspector.handleWorkerOf)
+	methodRun.Handle(p.cfg.RPC, p.handleRun)
+	methodAnswer.Handle(p.cfg.RPC, p.handleAnswer)
+	methodRefused.Handle(p.cfg.RPC, p.handleRefused)
+	methodRenew.Handle(p.cfg.RPC, p.renew)
+	methodPast.Handle(p.cfg.RPC, p.handlePast)
+	methodRestart.Handle(p.cfg.RPC, p.handleRestart)
+	methodHeld.Handle(p.cfg.RPC, p.handleHeld)
+	methodHolder.Handle(p.cfg.RPC, p.handleHolder)
 }
 
 // wants reports whether a worker asks for some work.
@@ -131,36 +128,4 @@ func (c *Config) wants(w *history.Worker, work history.Work) bool {
 		return !c.BoundInGo(work)
 	}
 	return w.Filter.Matches(work)
-}
-
-// handle serves a call between nodes.
-func handle[Request, Reply any](c *Config, method peer.Method, serve func(context.Context, Request) (Reply, error)) {
-	c.RPC.Handle(method, func(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-		var req Request
-		if err := msgpack.Unmarshal(body, &req); err != nil {
-			return nil, fmt.Errorf("decode request for %s: %w", method, err)
-		}
-		reply, err := serve(ctx, req)
-		if err != nil {
-			return nil, err
-		}
-		return msgpack.Marshal(reply)
-	})
-}
-
-// call calls what another node serves with handle. A large request gets more time than patience.
-func call[Reply any](ctx context.Context, c *Config, to peer.NodeID, method peer.Method, req any, patience time.Duration) (reply Reply, err error) {
-	body, err := msgpack.Marshal(req)
-	if err != nil {
-		return reply, fmt.Errorf("encode request for %s: %w", method, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, rpc.Patience(patience, len(body)))
-	defer cancel()
-	if body, err = c.RPC.Call(ctx, to, method, body); err != nil {
-		return reply, err
-	}
-	if err := msgpack.Unmarshal(body, &reply); err != nil {
-		return reply, fmt.Errorf("decode reply to %s: %w", method, err)
-	}
-	return reply, nil
 }
