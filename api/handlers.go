@@ -18,7 +18,9 @@ type Call struct {
 }
 
 // Instance returns an instance or an entity in the task hub of the call.
-func (c Call) Instance(id history.InstanceID) InstanceRef { return InstanceRef{Hub: c.Hub, ID: id} }
+func (c Call) Instance(id history.InstanceID) InstanceRef {
+	return InstanceRef{Hub: c.Hub, ID: id.Canonical()}
+}
 
 // Handlers are the functions that do operations. Fill them with [Bind]. After that they are safe for concurrent use.
 type Handlers map[*Operation]func(ctx context.Context, c Call, request any) (answer any, err error)

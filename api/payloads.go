@@ -8,6 +8,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// Value is a user's payload in a request or an answer. Give its field the option omitzero. A payload that is compact JSON
+// stands there as it is, and all other bytes as {"$bytes": BASE64}.
+type Value = history.JSONPayload
+
 // Conversion changes the payloads and the failures in a request or an answer, wherever they are.
 type Conversion struct {
 	// Payload gets each [Value] and [history.Payload] that is not absent.
@@ -27,7 +31,7 @@ func WithoutPayloads(message any) any {
 // Readable returns a copy of a message in which each payload that is JSON stands as such, because it has lost its spaces.
 func Readable(message any) any {
 	return Conversion{Payload: func(p history.Payload) history.Payload {
-		if compact, ok := Value(p).compact(); ok {
+		if compact, ok := Value(p).Compact(); ok {
 			return history.Payload(compact)
 		}
 		return p
@@ -86,6 +90,9 @@ func (c Conversion) apply(v reflect.Value) reflect.Value {
 			if f.IsExported() {
 				value.Set(c.apply(value))
 			}
+		}
+		if u, ok := out.Addr().Interface().(*history.Unhandled); ok && u.Input != nil { // or its input would seem to be cut
+			u.InputBytes += len(u.Input) - len(v.Interface().(history.Unhandled).Input)
 		}
 	}
 	return out

@@ -63,12 +63,15 @@ func (s Subject) Slot(hub history.TaskHub) history.Slot {
 	return 0
 }
 
-// Check returns [ErrInvalid] if the ID of an instance or an entity in a request is not valid.
+// Check returns [ErrInvalid] if the ID of an instance or an entity in a request is not valid. An instanceId with the
+// tag or:"entityId" may name either.
 func Check(request any) error {
 	for _, f := range textFields(request) {
 		var err error
 		switch {
 		case f.optional && f.value == "":
+		case f.orEntity && history.InstanceID(f.value).IsEntity():
+			err = history.ValidateEntityID(history.InstanceID(f.value).Canonical())
 		case f.name == "instanceId":
 			err = history.ValidateOrchestrationID(history.InstanceID(f.value))
 		case f.name == "entityId":
@@ -84,6 +87,7 @@ func Check(request any) error {
 type textField struct {
 	name, value string
 	optional    bool
+	orEntity    bool
 }
 
 // textFields returns the strings of a struct, and of those that it embeds, with their names in JSON.
@@ -95,7 +99,7 @@ func textFields(message any) (all []textField) {
 	for _, f := range reflect.VisibleFields(v.Type()) {
 		if value, err := v.FieldByIndexErr(f.Index); err == nil && f.Type.Kind() == reflect.String {
 			tag := strings.Split(f.Tag.Get("json"), ",")
-			all = append(all, textField{tag[0], value.String(), slices.Contains(tag, "omitempty")})
+			all = append(all, textField{tag[0], value.String(), slices.Contains(tag, "omitempty"), f.Tag.Get("or") == "entityId"})
 		}
 	}
 	return all

@@ -32,7 +32,7 @@ type (
 	InstancesQuery       = manage.InstancesQuery
 	InstancesList        = manage.InstancesList
 	CountQuery           = manage.CountQuery
-	InstanceCounts       = manage.InstanceCounts
+	InstanceCounts       = api.InstanceCounts
 	EndedQuery           = manage.EndedQuery
 	EndedList            = manage.EndedList
 	StopCost             = api.StopCost

@@ -35,7 +35,7 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 	}
 	switch {
 	case action.Event:
-		change.Event, change.Data, p.Fields = v.Get("event"), v.data(), []field{dataField}
+		change.Event, change.Data, p.Fields = v.Get("event"), history.JSONPayload(v.data()), []field{dataField}
 		if p.Asks = change.Event == ""; p.Asks {
 			p.Fields = []field{{"event", "Name of the event", "approved"}}
 		} else {
@@ -88,7 +88,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 	c, id := v.client, v.id()
 	switch change.Action {
 	case history.Raise:
-		err = c.RaiseEvent(ctx, id, change.Event, change.Data)
+		err = c.RaiseEvent(ctx, id, change.Event, history.Payload(change.Data))
 	case history.Suspend:
 		err = c.Suspend(ctx, id, change.Reason, only(change.WithoutChildren, client.WithoutChildren())...)
 	case history.Resume:

@@ -27,7 +27,7 @@ func TestEachActionHasARow(t *testing.T) {
 			c.Event = "go"
 		}
 		if row.Outcome {
-			c.Data = Payload("1")
+			c.Data = JSONPayload("1")
 		}
 		var f Filter
 		if row.Activities {

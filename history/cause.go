@@ -61,7 +61,7 @@ type Cause struct {
 	LastFailure string `json:"lastFailure,omitempty"`
 	Node        string `json:"node,omitempty"` // it runs the attempt
 	// SealedFailure has the encrypted texts of LastFailure, for a client with the key.
-	SealedFailure string `json:"-" msgpack:",omitempty"`
+	SealedFailure Sealed `json:"sealedFailure,omitempty" msgpack:",omitempty"`
 	// Token completes the activity from outside.
 	Token string `json:"token,omitempty"`
 	// Overdue is how many functions of the activity run on after their attempt. They count towards
@@ -199,6 +199,20 @@ const (
 	MemoryBusy     CauseState = "memory-busy"      // other instances use it now
 	MemoryTooSmall CauseState = "memory-too-small" // its execution needs more than the node has for one
 )
+
+// Sealed is encrypted data that can be compared like a string. In JSON it is base64.
+type Sealed string
+
+// MarshalJSON implements [json.Marshaler].
+func (s Sealed) MarshalJSON() ([]byte, error) { return json.Marshal([]byte(s)) }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (s *Sealed) UnmarshalJSON(data []byte) error {
+	var decoded []byte
+	err := json.Unmarshal(data, &decoded)
+	*s = Sealed(decoded)
+	return err
+}
 
 // MarshalJSON returns the name of the kind.
 func (k WaitKind) MarshalJSON() ([]byte, error) { return json.Marshal(k.String()) }

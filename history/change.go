@@ -11,24 +11,25 @@ import (
 
 // Change is what a job does to each orchestration that fits a [Filter].
 type Change struct {
-	Action Action
-	Reason string `json:",omitempty"`
-	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. The client sets it for
+	// Action is cancel, terminate, raise, suspend, resume, rewind, restart, purge, let-fail, retry or resolve.
+	Action Action `json:"action"`
+	Reason string `json:"reason,omitempty"`
+	// Recursive changes the sub-orchestrations, too. [Purge] needs it for that. It is the default for
 	// [Terminate] and [Suspend].
-	Recursive bool `json:",omitempty"`
+	Recursive bool `json:"recursive,omitempty"`
 	// WithoutChildren lets the sub-orchestrations run on. It is for [Terminate] and [Suspend].
-	WithoutChildren bool `json:"-" msgpack:"-"`
+	WithoutChildren bool `json:"withoutChildren,omitempty" msgpack:"-"`
 	// Event and Data are the event for [Raise]. For [Resolve], Data is the result; without that, Reason is the error.
-	Event string  `json:",omitempty"`
-	Data  Payload `json:",omitempty"`
+	Event string      `json:"event,omitempty"`
+	Data  JSONPayload `json:"data,omitzero"`
 	// NewIDs starts the orchestrations again under new IDs. It is for [Restart].
-	NewIDs bool `json:",omitempty"`
+	NewIDs bool `json:"newIds,omitempty"`
 	// Undone says what happens to steps that a saga has undone. It is for [Rewind].
-	Undone Undone `json:",omitempty" msgpack:",omitempty"`
+	Undone Undone `json:"undone,omitempty" msgpack:",omitempty"`
 	// Guard has the operator's choices for a [Rewind]; nil: there are none.
-	Guard *Guard `json:",omitempty" msgpack:",omitempty"`
+	Guard *Guard `json:"guard,omitempty" msgpack:",omitempty"`
 	// Activity is the name for [RetryNow] and [Resolve]. The node takes it from the filter of the job.
-	Activity string `json:",omitempty" msgpack:",omitempty"`
+	Activity string `json:"activity,omitempty" msgpack:",omitempty"`
 }
 
 // Action is the kind of a [Change]: the name of the command that does the same to one orchestration. The
@@ -61,7 +62,7 @@ func JobActions() []Action {
 	return all
 }
 
-// WithDefaults returns the change that a caller means. A node, and a stored job, take Recursive as it is.
+// WithDefaults returns the change that a caller means. A stored job has that, and takes Recursive as it is.
 func (c Change) WithDefaults() Change {
 	c.Recursive = c.Recursive || actions.Of(c.Action).Family && !c.WithoutChildren
 	return c

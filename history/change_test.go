@@ -30,14 +30,14 @@ func TestChangeFitsStatus(t *testing.T) {
 // A change refuses what its action does not use, so that nobody waits for an effect.
 func TestInvalidChanges(t *testing.T) {
 	for _, c := range []Change{
-		{}, {Action: "delete"}, {Action: Raise}, {Action: Cancel, Event: "go"}, {Action: Suspend, Data: Payload("1")},
+		{}, {Action: "delete"}, {Action: Raise}, {Action: Cancel, Event: "go"}, {Action: Suspend, Data: JSONPayload("1")},
 		{Action: Cancel, Recursive: true}, {Action: Cancel, WithoutChildren: true}, {Action: Terminate, Recursive: true, WithoutChildren: true}, {Action: Purge, NewIDs: true},
 	} {
 		if err := c.Validate(); err == nil {
 			t.Errorf("%+v is valid", c)
 		}
 	}
-	for _, c := range []Change{{Action: Raise, Event: "go", Data: Payload("1")}, {Action: Purge, Recursive: true}, {Action: Restart, NewIDs: true}} {
+	for _, c := range []Change{{Action: Raise, Event: "go", Data: JSONPayload("1")}, {Action: Purge, Recursive: true}, {Action: Restart, NewIDs: true}} {
 		if err := c.Validate(); err != nil {
 			t.Errorf("%+v: %v", c, err)
 		}

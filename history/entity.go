@@ -26,6 +26,15 @@ func (id InstanceID) Entity() (name, key string) {
 	return name, key
 }
 
+// Canonical returns the ID, or the beginning of IDs, with the name of an entity in lower case.
+func (id InstanceID) Canonical() InstanceID {
+	name, _ := id.Entity()
+	if lower := strings.ToLower(name); lower != name {
+		return InstanceID("@"+lower) + id[1+len(name):]
+	}
+	return id
+}
+
 // MaxEntityIDBytes is the longest ID of an entity, in bytes. The Durable Task SDKs expect
 // this limit of a server.
 const MaxEntityIDBytes = 100

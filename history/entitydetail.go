@@ -4,27 +4,29 @@ import "time"
 
 // EntityDetail describes an entity and what waits for it.
 type EntityDetail struct {
-	ID       InstanceID
-	Exists   bool // it has a state
-	State    Payload
-	Modified time.Time // when its last operations were recorded
+	ID       InstanceID  `json:"entityId"`
+	Exists   bool        `json:"exists"` // it has a state
+	State    JSONPayload `json:"state,omitzero"`
+	Modified time.Time   `json:"modified,omitzero"` // when its last operations were recorded
 	// LockedBy is the orchestration that holds the lock; empty: none. LockedSince is zero if a release
 	// before 0.3 granted the lock.
-	LockedBy    InstanceID
-	LockedSince time.Time
+	LockedBy    InstanceID `json:"lockedBy,omitempty"`
+	LockedSince time.Time  `json:"lockedSince,omitzero"`
 	// Queue is in the order in which the entity takes it, and Scheduled in the order of the due times. Each has
 	// the first [MaxQueuedOperations].
-	Queue, Scheduled            []QueuedOperation
-	QueueLength, ScheduledCount int64
+	Queue          []QueuedOperation `json:"queue,omitempty"`
+	Scheduled      []QueuedOperation `json:"scheduled,omitempty"`
+	QueueLength    int64             `json:"queueLength"`
+	ScheduledCount int64             `json:"scheduledCount"`
 	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all.
-	Incomplete bool
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Failed has up to 100 signals whose operations have failed, the newest first. FailedCount includes the older ones.
-	Failed      []FailedSignal
-	FailedCount int64
+	Failed      []FailedSignal `json:"failed,omitempty"`
+	FailedCount int64          `json:"failedCount"`
 	// Parked says why the entity runs no operations. It is empty if the entity is not parked.
-	Parked string
+	Parked string `json:"parked,omitempty"`
 	// Causes say why its operations do not run, with the code of each reason.
-	Causes []Cause `msgpack:"-"`
+	Causes []Cause `json:"causes,omitempty" msgpack:"-"`
 }
 
 // MaxQueuedOperations bounds each list of an [EntityDetail].

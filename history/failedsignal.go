@@ -1,6 +1,8 @@
 package history
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -10,20 +12,46 @@ import (
 // dismisses it or purges its ID, and counts as stored bytes of its task hub.
 type Unhandled struct {
 	// Entity is the ID of the entity or the orchestration.
-	Entity InstanceID
+	Entity InstanceID `json:"instanceId"`
 	// Operation is the name of the operation, the event or the step.
-	Operation string
+	Operation string `json:"name,omitempty"`
 	// Time is since when it needs a person.
-	Time time.Time
+	Time time.Time `json:"time"`
 	// Input is the input of a signal, or the data of an event. InputBytes is its whole size.
-	Input      Payload
-	InputBytes int
+	Input      Payload `json:"input,omitzero"`
+	InputBytes int     `json:"inputBytes"`
 	// Failure is the error of a signal, or says what has happened. Of a very large one, only the type, the code and
 	// shortened texts are kept.
-	Failure *Failure
-	Kind    UnhandledKind `msgpack:",omitempty"`
+	Failure *Failure      `json:"failure,omitempty"`
+	Kind    UnhandledKind `json:"kind,omitempty" msgpack:",omitempty"`
 	// More is set in an item without a name, which stands for so many that their run only counts.
-	More int64 `msgpack:",omitempty"`
+	More int64 `json:"more,omitempty" msgpack:",omitempty"`
+}
+
+// unhandledJSON has the input as a [JSONPayload].
+type unhandledJSON struct {
+	unhandledFields
+	Input JSONPayload `json:"input,omitzero"`
+}
+
+type unhandledFields Unhandled
+
+// MarshalJSON writes the input as a [JSONPayload].
+func (f Unhandled) MarshalJSON() ([]byte, error) {
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false) // it would change the bytes of the input
+	err := e.Encode(unhandledJSON{unhandledFields(f), JSONPayload(f.Input)})
+	return out.Bytes(), err
+}
+
+// UnmarshalJSON reads what MarshalJSON wrote.
+func (f *Unhandled) UnmarshalJSON(data []byte) error {
+	var form unhandledJSON
+	err := json.Unmarshal(data, &form)
+	*f = Unhandled(form.unhandledFields)
+	f.Input = Payload(form.Input)
+	return err
 }
 
 // FailedSignal is an [Unhandled] signal or a dropped event.
@@ -62,12 +90,20 @@ func (k UnhandledKind) Check() error {
 	return nil
 }
 
+// CheckFor also returns an error if an ID cannot have items of the kind.
+func (k UnhandledKind) CheckFor(id InstanceID) error {
+	if err := k.Check(); err != nil || id.IsEntity() == (k == UnhandledSignal) {
+		return err
+	}
+	return fmt.Errorf("%q cannot have items of the kind %s", id, k)
+}
+
 // UnhandledFilter selects [Unhandled] items. The zero value selects all.
 type UnhandledFilter struct {
-	Kinds    []UnhandledKind // one of these
-	ID       InstanceID
-	IDPrefix InstanceID
-	Until    time.Time // the latest Time
+	Kinds    []UnhandledKind `json:"kinds,omitempty"` // one of these
+	ID       InstanceID      `json:"instanceId,omitempty"`
+	IDPrefix InstanceID      `json:"idPrefix,omitempty"`
+	Until    time.Time       `json:"until,omitzero"` // the latest Time
 }
 
 // The kinds of a [Trouble] with unhandled messages.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -11,28 +12,28 @@ import (
 // Filter selects orchestrations of a task hub. An orchestration must fit every field that is set; the
 // zero value selects all.
 type Filter struct {
-	Status   []Status // any of these
-	Name     string
-	Version  string
-	IDPrefix InstanceID
-	Tags     map[string]string // all of these
+	Status   []Status          `json:"status,omitempty"` // any of these
+	Name     string            `json:"name,omitempty"`
+	Version  string            `json:"version,omitempty"`
+	IDPrefix InstanceID        `json:"idPrefix,omitempty"`
+	Tags     map[string]string `json:"tags,omitempty"` // all of these
 	// Parent is the orchestration that started it, or the entity that is told its end.
-	Parent InstanceID
+	Parent InstanceID `json:"parent,omitempty"`
 	// TopLevel selects only orchestrations whose parent is no orchestration.
-	TopLevel bool `json:",omitempty"` // cursors have a hash of the JSON, and must fit older releases
+	TopLevel bool `json:"topLevel,omitempty"`
 	// WaitsFor is what it waits for: "event:NAME", "update:NAME", "activity:NAME", "entity:ID",
 	// "lock:ID", "child", "timer", "code", "capacity", "decision" or "resume". "check" selects those with a [StepToCheck],
 	// and "unread" those that have ended with unread events.
-	WaitsFor string
+	WaitsFor string `json:"waitsFor,omitempty"`
 	// Failure selects only failed orchestrations whose failure mentions it; see [Failure.Mentions].
-	Failure string
+	Failure string `json:"failure,omitempty"`
 
-	Created   Period
-	Changed   Period
-	Completed Period // selects only orchestrations that have ended
+	Created   Period `json:"created,omitzero"`
+	Changed   Period `json:"changed,omitzero"`
+	Completed Period `json:"completed,omitzero"` // selects only orchestrations that have ended
 
 	// Where has more conditions on tags; all must hold.
-	Where []TagCondition `json:",omitempty"`
+	Where []TagCondition `json:"where,omitempty"`
 	// Release selects orchestrations of which this release of your code has run a turn, an attempt or a child. It is a
 	// name from worker.WithProgram, or the Program of a node.
 	//
@@ -40,11 +41,45 @@ type Filter struct {
 	// A Go worker without a name counts under the 12 digits that "reprise releases" shows. No release is recorded for
 	// entities, other SDKs, nodes without a Program, or an attempt that is lost with its node. A local activity counts
 	// as a part of its turn.
-	Release string `json:",omitempty"`
+	Release string `json:"release,omitempty"`
 }
 
 // Period is a time from From on, and before To. A zero time is no bound; see [Bound].
-type Period struct{ From, To time.Time }
+type Period struct {
+	From time.Time `json:"from,omitzero"`
+	To   time.Time `json:"to,omitzero"`
+}
+
+// periodJSON tells an absent time from the zero time, which a caller must not turn into "no bound" by mistake.
+type periodJSON struct {
+	From *time.Time `json:"from,omitempty"`
+	To   *time.Time `json:"to,omitempty"`
+}
+
+// MarshalJSON writes each time that is not zero as a [Bound].
+func (p Period) MarshalJSON() ([]byte, error) {
+	bound := func(t time.Time) *time.Time {
+		if t.IsZero() {
+			return nil
+		}
+		return new(Bound(t).UTC())
+	}
+	return json.Marshal(periodJSON{bound(p.From), bound(p.To)})
+}
+
+// UnmarshalJSON reads each time that is there as a [Bound].
+func (p *Period) UnmarshalJSON(data []byte) error {
+	bound := func(t *time.Time) time.Time {
+		if t == nil {
+			return time.Time{}
+		}
+		return Bound(*t).UTC()
+	}
+	var form periodJSON
+	err := unmarshalKnown(data, &form)
+	*p = Period{bound(form.From), bound(form.To)}
+	return err
+}
 
 // The first and the last bound. Each release takes them for bounds, and each encoding can hold them.
 var (

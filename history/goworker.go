@@ -5,36 +5,36 @@ import "slices"
 // GoWorker is what a worker of the Go package worker says about itself, besides its names.
 type GoWorker struct {
 	// Process is the same for all connections of one run of the worker.
-	Process string
+	Process string `json:"process"`
 	// Revision grows whenever the process says something new, or connects again.
-	Revision uint64
+	Revision uint64 `json:"-"`
 	// Program identifies the release of the user's code.
-	Program string
+	Program string `json:"program"`
 	// Release is that of Reprise in the worker.
-	Release string `msgpack:",omitempty"`
+	Release string `json:"release,omitempty" msgpack:",omitempty"`
 	// Code is the same for all copies of a release: it covers Program and all that the worker binds.
-	Code string
+	Code string `json:"code"`
 	// Withheld says why names have not passed preflight; an entity's is "@name". They are not in [Worker].Names.
-	Withheld map[string]string `msgpack:",omitempty"`
-	Labels   map[string]string `msgpack:",omitempty"`
+	Withheld map[string]string `json:"withheld,omitempty" msgpack:",omitempty"`
+	Labels   map[string]string `json:"labels,omitempty" msgpack:",omitempty"`
 	// Versions are those of its orchestrators as "name@version", sorted.
-	Versions []string `msgpack:",omitempty"`
+	Versions []string `json:"versions,omitempty" msgpack:",omitempty"`
 	// ActivityLimits has the limits of those of its activities that have any.
-	ActivityLimits map[string]ActivityLimits `msgpack:",omitempty"`
+	ActivityLimits map[string]ActivityLimits `json:"-" msgpack:",omitempty"`
 	// Shapes has a hash of the state's type for each of its entities.
-	Shapes map[string]uint64 `msgpack:",omitempty"`
+	Shapes map[string]uint64 `json:"-" msgpack:",omitempty"`
 	// Inputs has the input types of its code.
-	Inputs Inputs `msgpack:",omitempty"`
+	Inputs Inputs `json:"-" msgpack:",omitempty"`
 	// CutOff describes some of the work during which its connection keeps ending.
-	CutOff map[string]string `msgpack:",omitempty"`
+	CutOff map[string]string `json:"-" msgpack:",omitempty"`
 	// Spans is set if it takes the spans of its task hub.
-	Spans bool `msgpack:",omitempty"`
+	Spans bool `json:"-" msgpack:",omitempty"`
 	// Stopping is set if it takes no new work.
-	Stopping bool `msgpack:",omitempty"`
+	Stopping bool `json:"stopping,omitempty" msgpack:",omitempty"`
 	// Withdrawn is set by its node, together with Stopping, if its release is withdrawn.
-	Withdrawn bool `msgpack:",omitempty" json:",omitempty"`
+	Withdrawn bool `json:"withdrawn,omitempty" msgpack:",omitempty"`
 	// Sides are its connections to other nodes than [Worker].Node.
-	Sides []SideConnection `msgpack:",omitempty" json:"-"`
+	Sides []SideConnection `json:"-" msgpack:",omitempty"`
 }
 
 // SideConnection is a further connection of a Go worker, which spares the work of one node the way through another.

@@ -8,20 +8,20 @@ import (
 // Overview says whether anything in a task hub needs a person.
 type Overview struct {
 	// ByStatus counts the orchestrations. The keys are those of [Status.String].
-	ByStatus map[string]int64
+	ByStatus map[string]int64 `json:"byStatus"`
 	// Troubles has at most 50 groups besides those of preflight, the worst first. It is only empty if nothing
 	// was left unchecked.
-	Troubles []Trouble
+	Troubles []Trouble `json:"troubles,omitempty"`
 	// MoreTroubles is how many further groups were found.
-	MoreTroubles int
+	MoreTroubles int `json:"moreTroubles,omitempty"`
 	// Waits has the 10 largest groups of orchestrations that wait for something ordinary. In a large task
 	// hub, the counts are lower bounds.
-	Waits []WaitCount
+	Waits []WaitCount `json:"waits,omitempty"`
 	// NodeProblems say which nodes are down, or have a full disk, a wrong clock or a damaged replica.
 	// They also say how many requests for the task hub were refused under load.
-	NodeProblems []string
+	NodeProblems []string `json:"nodeProblems,omitempty"`
 	// LastHour has [TrendMinutes] minutes, the current one last.
-	LastHour []Minute
+	LastHour []Minute `json:"lastHour,omitempty"`
 }
 
 // WaitCount says how many orchestrations wait for the same.
@@ -106,8 +106,8 @@ type CodeUse struct {
 	Workers int `json:"workers,omitempty" msgpack:"-"`
 	// Edition2 counts the open ones whose history records their rules. NoEdition counts the others that have not begun,
 	// or whose code is not in Go. Use [CodeUse.OldRules] for the rest.
-	Edition2  int64 `json:"-" msgpack:",omitempty"`
-	NoEdition int64 `json:"-" msgpack:",omitempty"`
+	Edition2  int64 `json:"recordsRules,omitempty" msgpack:",omitempty"`
+	NoEdition int64 `json:"needsNoRules,omitempty" msgpack:",omitempty"`
 	// Schedules counts the schedules that will start it, also paused ones.
 	Schedules int64 `json:"schedules,omitempty" msgpack:"-"`
 }

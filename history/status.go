@@ -1,6 +1,10 @@
 package history
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
 
 // Status is the runtime status of an orchestration. The numbers are stored. They are those
 // of OrchestrationStatus in the Durable Task protocol.
@@ -31,4 +35,24 @@ func (s Status) String() string {
 // Ended reports whether an instance with this status has ended.
 func (s Status) Ended() bool {
 	return s == Completed || s == Failed || s == Canceled || s == Terminated
+}
+
+// MarshalJSON writes the name of the status.
+func (s Status) MarshalJSON() ([]byte, error) { return json.Marshal(s.String()) }
+
+// UnmarshalJSON reads the name of a status, in upper or lower case, or its number, which payloads of users may hold.
+func (s *Status) UnmarshalJSON(data []byte) (err error) {
+	var name string
+	if data[0] != '"' {
+		return json.Unmarshal(data, (*uint8)(s))
+	}
+	if err := json.Unmarshal(data, &name); err != nil {
+		return err
+	}
+	if i := slices.Index(statusNames[:], name); i >= 0 {
+		*s = Status(i)
+		return nil
+	}
+	*s, err = ParseStatus(name)
+	return err
 }

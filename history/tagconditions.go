@@ -8,10 +8,10 @@ import (
 
 // TagCondition is a condition on the value of a tag. An orchestration without the tag never fits.
 type TagCondition struct {
-	Key      string
-	Operator TagOperator
+	Key      string      `json:"key"`
+	Operator TagOperator `json:"operator"`
 	// Values has one item, except for [TagIn].
-	Values []string
+	Values []string `json:"values"`
 }
 
 // TagOperator says how a [TagCondition] compares.

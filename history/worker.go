@@ -11,30 +11,32 @@ import (
 )
 
 // Worker describes a program that is connected to a node, and runs code: by the Durable Task protocol, or in Go.
+// Its arrays have an item for each kind of work: orchestrators, activities and entities.
 type Worker struct {
 	// ID is unique in the cluster. A program that connects again gets a new one.
-	ID string
+	ID string `json:"id"`
 	// Name is what the program calls itself, or else its address. Agent names its SDK.
-	Name, Agent string
-	Node        string
-	Hub         TaskHub
-	Connected   time.Time
+	Name      string    `json:"name"`
+	Agent     string    `json:"agent"`
+	Node      string    `json:"node"`
+	Hub       TaskHub   `json:"taskHub"`
+	Connected time.Time `json:"connected"`
 	// Answered is when it last answered or abandoned a work item that was still its own. Zero: it never has.
-	Answered time.Time
+	Answered time.Time `json:"answered,omitzero"`
 	// Disconnected is set if it has disconnected with work items that it may still answer. It gets no new ones.
-	Disconnected time.Time
+	Disconnected time.Time `json:"disconnected,omitzero"`
 	// Filter says what it runs. Nil: every name that no Go program binds.
-	Filter *WorkFilter
-	// Names has the names of Filter as the worker spells them, sorted, for each kind. Nil: they are not known,
-	// as for clients.
-	Names *[WorkKinds][]string `msgpack:",omitempty"`
+	Filter *WorkFilter `json:"filter,omitempty"`
+	// Names has the names of Filter as the worker spells them, sorted, for each kind. Nil: they are not known.
+	Names *[WorkKinds][]string `json:"names,omitempty" msgpack:",omitempty"`
 	// Limits says how many work items of each kind it takes at a time, and Running how many it has. If it states no
 	// limit for activities, that number follows what it shows that it can do.
-	Limits, Running [WorkKinds]int
+	Limits  [WorkKinds]int `json:"limits"`
+	Running [WorkKinds]int `json:"running"`
 	// Ahead is only set for an answer to "why": the work item in question may wait in the worker, behind so many activities.
-	Ahead int `msgpack:",omitempty"`
+	Ahead int `json:"-" msgpack:",omitempty"`
 	// Go is set for a worker of the Go package worker. It has Names and no Filter.
-	Go *GoWorker `msgpack:",omitempty"`
+	Go *GoWorker `json:"go,omitempty" msgpack:",omitempty"`
 }
 
 // Runs says for people which code the worker asks for.

@@ -85,7 +85,7 @@ func TestReadersGetNoSeedOfASchedule(t *testing.T) {
 		e, err := c.Entity(ctx, id)
 		check("read", e.State, err)
 		d, err := c.DescribeEntity(ctx, id)
-		check("describe", d.State, err)
+		check("describe", history.Payload(d.State), err)
 		for e, err := range c.Entities(ctx, client.WithEntityPrefix(id), client.WithStates()) {
 			check("list", e.State, err)
 		}

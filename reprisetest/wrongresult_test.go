@@ -37,7 +37,7 @@ func TestWrongResultByHandWaitsForAnother(t *testing.T) {
 			return client.Resolve(ctx, c, id, task, 1)
 		}, history.Completed, "ship"},
 		"result in bulk": {func(ctx context.Context, c *client.Client, _ int32) error {
-			_, _, err := c.StartJob(ctx, client.Filter{WaitsFor: "activity:till.charge"}, client.Change{Action: history.Resolve, Data: history.Payload("1")})
+			_, _, err := c.StartJob(ctx, client.Filter{WaitsFor: "activity:till.charge"}, client.Change{Action: history.Resolve, Data: history.JSONPayload("1")})
 			return err
 		}, history.Completed, "ship"},
 		"failure": {func(ctx context.Context, c *client.Client, task int32) error {

@@ -19,13 +19,13 @@ const LastPage = -1
 
 // LineQuery selects a page of [Lines].
 type LineQuery struct {
-	From  int // a position or [LastPage]; 0: the first
-	Limit int // at most [MaxLines]; 0: [DefaultLines]
+	From  int `json:"from,omitempty"`  // a position, or -1 for the last page; 0: the first
+	Limit int `json:"limit,omitempty"` // at most [MaxLines]; 0: [DefaultLines]
 	// Match selects lines with this in their text, target or failure, or in the kind of their step or event, in
 	// upper or lower case. Payloads are not searched.
-	Match string
+	Match string `json:"match,omitempty"`
 	// Failures selects lines with a failure.
-	Failures bool
+	Failures bool `json:"failures,omitempty"`
 }
 
 // Lines is a page of a history for people.

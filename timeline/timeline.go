@@ -44,7 +44,10 @@ const (
 
 // Query selects the steps that begin at the positions From to To of the history, both included. Positions count
 // from 1; 0 is no bound.
-type Query struct{ From, To int }
+type Query struct {
+	From int `json:"from,omitempty"`
+	To   int `json:"to,omitempty"`
+}
 
 // Timeline says when the steps of an execution ran.
 type Timeline struct {

@@ -310,6 +310,12 @@ func CallerOf(ctx context.Context) *Caller {
 	return &Caller{}
 }
 
+// May reports whether the caller of an admitted call has what another call would need. Without access control, it has.
+func May(ctx context.Context, need Need, hub string) bool {
+	a, controlled := ctx.Value(admissionKey{}).(*Admission)
+	return !controlled || a.Caller.Check(need, hub) == nil
+}
+
 func (c *Control) check(call Call) (*Caller, error) {
 	caller, err := c.identify(call.Credentials)
 	if err != nil {

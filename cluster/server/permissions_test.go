@@ -86,6 +86,33 @@ const mayCall = `
 /reprise.v1.BackupService/EndBackup              backup root node
 /reprise.v1.BackupService/ReadBackup             backup root node
 /reprise.v1.CallService/StreamCalls              read work operate administer elsewhere backup metrics root node
+/reprise.v1.Operations/ListInstances         read operate administer root node
+/reprise.v1.Operations/CountInstances        read operate administer root node
+/reprise.v1.Operations/GetOverview           read operate administer root node
+/reprise.v1.Operations/GetCodeInUse          read operate administer root node
+/reprise.v1.Operations/ListWorkers           read operate administer root node
+/reprise.v1.Operations/Why                   read operate administer root node
+/reprise.v1.Operations/GetTimeline           read operate administer root node
+/reprise.v1.Operations/GetHistoryLines       read operate administer root node
+/reprise.v1.Operations/DescribeEntity        read operate administer root node
+/reprise.v1.Operations/PreviewChange         read operate administer root node
+/reprise.v1.Operations/PreviewFork           read operate administer root node
+/reprise.v1.Operations/PreviewRetry          read operate administer root node
+/reprise.v1.Operations/PreviewResolve        read operate administer root node
+/reprise.v1.Operations/GetRefusals           read operate administer root node
+/reprise.v1.Operations/ListUnhandled         read operate administer root node
+/reprise.v1.Operations/Cancel                operate administer root node
+/reprise.v1.Operations/Terminate             operate administer root node
+/reprise.v1.Operations/Suspend               operate administer root node
+/reprise.v1.Operations/Resume                operate administer root node
+/reprise.v1.Operations/Rewind                operate administer root node
+/reprise.v1.Operations/Restart               operate administer root node
+/reprise.v1.Operations/Fork                  operate administer root node
+/reprise.v1.Operations/RetryActivity         operate administer root node
+/reprise.v1.Operations/ResolveActivity       operate administer root node
+/reprise.v1.Operations/LetFail               operate administer root node
+/reprise.v1.Operations/Dismiss               operate administer root node
+/reprise.v1.Operations/Purge                 administer root node
 /reprise.v1.CancelService/CancelInstance         operate administer root node
 /reprise.v1.ListService/CountInstances           read operate administer root node
 /reprise.v1.WhyService/Why                       read operate administer root node

@@ -13,7 +13,7 @@ import (
 
 func (b *backend) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	e, err := b.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
-	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
+	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: history.JSONPayload(e.State), Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
 	if ref.ID == "@counter@locked" {
 		d.Parked = `no node binds operation "ad"`
 	}

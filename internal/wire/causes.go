@@ -43,7 +43,7 @@ func cause(c *reprisev1.Cause) history.Cause {
 		Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), Lost: c.GetLost(), More: c.GetMore(),
 		OnWorker: c.GetOnWorker(), OnGoWorker: c.GetOnGoWorker(), Worker: c.GetWorker(),
 		Limiter: limiterWait(c.GetLimiter()), Queue: queuePosition(c.GetQueue()),
-		Code: c.GetCode(), Subject: c.GetSubject(), NeedsPerson: c.GetNeedsPerson(), SealedFailure: string(c.GetSealedFailure()),
+		Code: c.GetCode(), Subject: c.GetSubject(), NeedsPerson: c.GetNeedsPerson(), SealedFailure: history.Sealed(c.GetSealedFailure()),
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 func Change(m *reprisev1.Change) history.Change {
 	c := history.Change{
 		Action: history.Action(m.GetAction()), Reason: m.GetReason(), Recursive: m.GetRecursive(),
-		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(), Undone: history.Undone(m.GetUndone()), Guard: Guard(m.GetGuard()),
+		Event: m.GetEvent(), Data: history.JSONPayload(Payload(m.GetData())), NewIDs: m.GetNewIds(), Undone: history.Undone(m.GetUndone()), Guard: Guard(m.GetGuard()),
 	}
 	c.WithoutChildren = m.GetWithoutChildren() || c.Action == history.Terminate && !c.Recursive
 	if c.Action == history.Suspend {
@@ -23,7 +23,7 @@ func Change(m *reprisev1.Change) history.Change {
 func FromChange(c history.Change) *reprisev1.Change {
 	m := &reprisev1.Change{
 		Action: string(c.Action), Reason: c.Reason, Recursive: c.Recursive, WithoutChildren: c.WithoutChildren,
-		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs, Undone: text(string(c.Undone)),
+		Event: c.Event, Data: FromPayload(history.Payload(c.Data)), NewIds: c.NewIDs, Undone: text(string(c.Undone)),
 	}
 	if c.Action == history.Suspend && !c.WithoutChildren { // a node of release 0.6 refuses it with the field recursive
 		m.Recursive, m.WithoutChildren = false, !c.Recursive

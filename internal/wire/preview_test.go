@@ -32,7 +32,7 @@ func TestPreviewAndEntityDetailRoundTrip(t *testing.T) {
 	d := history.EntityDetail{
 		Causes: []history.Cause{{Kind: history.WaitsForCode, Code: "no-key", Subject: "0a", NeedsPerson: true}},
 		Parked: "no node binds the name",
-		ID:     "@a@b", Exists: true, State: history.Payload("1"), Modified: at, LockedBy: "i", LockedSince: at.Add(1), QueueLength: 2, ScheduledCount: 3,
+		ID:     "@a@b", Exists: true, State: history.JSONPayload("1"), Modified: at, LockedBy: "i", LockedSince: at.Add(1), QueueLength: 2, ScheduledCount: 3,
 		Queue: []history.QueuedOperation{{From: "j", Time: at}}, Scheduled: []history.QueuedOperation{{Operation: "add", Input: "4"}}, Incomplete: true,
 	}
 	if got := EntityDetail(FromEntityDetail(d)); !reflect.DeepEqual(got, d) {

@@ -211,7 +211,7 @@ func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(pa
 func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a *partition.Activity) {
 	c.Target, c.Since, c.Attempt, c.LastFailure, c.Lost = a.Name, a.First, a.Attempt, a.LastFailure, a.MayHaveActed
 	if f := a.Panic; f != nil && strings.HasPrefix(a.LastFailure, f.Brief()) { // or it is that of an earlier attempt
-		c.SealedFailure = string(f.Data)
+		c.SealedFailure = history.Sealed(f.Data)
 	}
 	if a.Canceled {
 		defer describeCanceled(c, a)

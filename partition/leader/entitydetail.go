@@ -38,9 +38,11 @@ func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.E
 		if by := rec.Entity.LockedBy; by != nil {
 			d.LockedBy, d.LockedSince = by.Instance, rec.LockedSince
 		}
-		if d.State, err = partition.ReadState(s, addr, rec); err != nil {
+		state, err := partition.ReadState(s, addr, rec)
+		if err != nil {
 			return err
 		}
+		d.State = history.JSONPayload(state)
 		if err := addQueue(s, addr, rec, &d); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ type Job struct {
 	// Matched is how many instances matched when the job was started.
 	Matched int64
 	// Caller is who started it; empty if that is not known.
-	Caller string `json:",omitempty"`
+	Caller string
 }
 
 // Progress says how far a job is.
@@ -141,7 +141,7 @@ type found struct {
 
 type changeInput struct {
 	Hub    history.TaskHub
-	Change history.Change
+	Change storedChange
 	IDs    []history.InstanceID
 	Sent   time.Time // when the requests were first sent
 	GiveUp bool      `json:",omitempty"` // an overlap is a failure
@@ -191,7 +191,7 @@ func run(o *reprise.Orchestration, s State) (Progress, error) {
 			return s.Progress, err
 		}
 		for len(left) > 0 {
-			done, err := change.Call(o, changeInput{s.Job.Hub, s.Job.Change, left, o.Now(), s.Waited >= longestWait})
+			done, err := change.Call(o, changeInput{s.Job.Hub, storeChange(s.Job.Change), left, o.Now(), s.Waited >= longestWait})
 			if err != nil {
 				return s.Progress, err
 			}
@@ -290,7 +290,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 		// The answer to a purge is remembered without its instance. So each instance has a request of its
 		// own, and its ID does not contain that of the instance. It is the same in all attempts.
 		request := history.ChildExecution(attempt.Execution+"/"+history.ExecutionID(id), attempt.TaskID)
-		below, err := c.Apply(ctx, in.Change, leader.InstanceRef{Hub: in.Hub, ID: id}, leader.RequestIdentity{ID: string(request), Sent: in.Sent})
+		below, err := c.Apply(ctx, in.Change.change(), leader.InstanceRef{Hub: in.Hub, ID: id}, leader.RequestIdentity{ID: string(request), Sent: in.Sent})
 		mu.Lock()
 		defer mu.Unlock()
 		out.Progress.Below += below

@@ -130,7 +130,7 @@ func (rs *Runs) parseToken(text string) (pageToken, error) {
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
 func (rs *Runs) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	d, err := route.EntityDetail.Invoke(ctx, rs.router, ref)
-	d.State = scheduled.HideSeed(ref.ID, d.State)
+	d.State = history.JSONPayload(scheduled.HideSeed(ref.ID, history.Payload(d.State)))
 	if err != nil || d.Parked == "" && d.QueueLength == 0 {
 		return d, err
 	}

@@ -225,7 +225,7 @@ func (rp *Repairs) applyChange(ctx context.Context, c history.Change, of leader.
 	case history.RetryNow, history.Resolve:
 		return rp.repairActivities(ctx, c, of, who)
 	case history.Raise:
-		return rp.runs.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: c.Data, Identity: who})
+		return rp.runs.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: history.Payload(c.Data), Identity: who})
 	}
 	return fmt.Errorf("%w: %w", leader.ErrInvalid, c.Validate()) // a job of a newer release
 }

@@ -5,15 +5,16 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/dispatch"
 	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -85,18 +86,11 @@ type CountQuery struct {
 	By     history.GroupBy
 }
 
-// InstanceCounts are numbers of orchestrations.
-type InstanceCounts struct {
-	// Groups has the number of each group. Without groups, "" has the number of all.
-	Groups     map[string]int64
-	Incomplete bool // see [InstancesList]
-}
-
 // CountInstances counts orchestrations. Counts by status and name take the same time for any number of
 // orchestrations. Other filters make the leaders look at each one, or at those with the tag or the parent.
 // Errors: as for [Runs.Instances].
-func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts, error) {
-	counts := InstanceCounts{Groups: make(map[string]int64)}
+func (rs *Runs) CountInstances(ctx context.Context, q CountQuery) (api.InstanceCounts, error) {
+	counts := api.InstanceCounts{Groups: make(map[string]int64)}
 	if err := prepareFilter(&q.Filter); err != nil {
 		return counts, err
 	}
@@ -286,10 +280,7 @@ func prepareFilter(f *history.Filter) error {
 // times with each page.
 func filterHash(hub history.TaskHub, f history.Filter) uint64 {
 	f.Created, f.Changed, f.Completed = history.Period{}, history.Period{}, history.Period{}
-	b, err := json.Marshal(struct {
-		Hub    history.TaskHub
-		Filter history.Filter
-	}{hub, f})
+	b, err := jobs.FilterJSON(hub, f)
 	if err != nil {
 		panic(fmt.Sprintf("encode a filter: %v", err)) // it has only texts and numbers
 	}

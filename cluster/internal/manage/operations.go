@@ -11,6 +11,12 @@ import (
 // bindOperations returns a handler for each operation of package api.
 func (m *Rooms) bindOperations() api.Handlers {
 	h := api.Handlers{}
+	m.bindLists(h)
+	m.bindDiagnosis(h)
+	m.bindSteering(h)
+	m.bindRepairs(h)
+	m.bindPreviews(h)
+	m.bindUnhandled(h)
 	m.bindLimiters(h)
 	m.bindQueues(h)
 	m.bindSchedules(h)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
@@ -27,6 +28,47 @@ func (rp *Repairs) Preview(ctx context.Context, ref leader.InstanceRef, c histor
 		return rp.previewEntityLetFail(ctx, ref)
 	}
 	return rp.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
+}
+
+// previewChange is [Repairs.Preview] for a restart that may have a chosen ID.
+func (rp *Repairs) previewChange(ctx context.Context, ref api.InstanceRef, c history.Change, as history.InstanceID) (history.Preview, error) {
+	switch {
+	case ref.ID.IsEntity() && c.Action != history.Purge && c.Action != history.LetFail:
+		return history.Preview{}, history.ValidateOrchestrationID(ref.ID)
+	case as != "" && c.Action != history.Restart:
+		return history.Preview{}, fmt.Errorf("%w: %s takes no new ID", api.ErrInvalid, c.Action)
+	case as == "" || as == ref.ID:
+		return rp.Preview(ctx, ref, c)
+	}
+	switch err := rp.checkFreeID(ctx, api.InstanceRef{Hub: ref.Hub, ID: as}); {
+	case errors.Is(err, api.ErrExists):
+		return history.Preview{Refusal: fmt.Sprintf("An instance with the ID %q exists.", as)}, nil
+	case err != nil:
+		return history.Preview{}, err
+	}
+	c.NewIDs = true
+	return rp.Preview(ctx, ref, c)
+}
+
+// previewResolve says what [Repairs.Resolve] would do.
+func (rp *Repairs) previewResolve(ctx context.Context, req api.ResolveRequest) (p history.Preview, _ error) {
+	if ref := req.Activity.Instance; ref.ID.IsEntity() {
+		e, err := rp.runs.Entity(ctx, api.EntityStatusRequest{Entity: ref})
+		if err != nil {
+			return p, err
+		}
+		p = preview.ResolveOperation(e, req.Failure != nil)
+	} else {
+		f, err := rp.forecast(ctx, api.ForecastRequest{Instance: ref, Action: history.RetryNow, Task: req.Activity.TaskID})
+		if err != nil {
+			return p, err
+		}
+		p = preview.ResolveActivity(f, req.Failure != nil)
+	}
+	if rp.layouts.Freeze().Stage != freeze.Thawed {
+		return history.Preview{Refusal: preview.Sentences(api.ErrFrozen.Error())}, nil
+	}
+	return p, nil
 }
 
 // PreviewRetry says what [Repairs.RetryNow] would do. Error: [leader.ErrNotFound].

@@ -65,7 +65,7 @@ func (rp *Repairs) repairActivity(ctx context.Context, c history.Change, a leade
 	if c.Action == history.RetryNow {
 		return rp.RetryNow(ctx, leader.RetryNowRequest{Activity: a, Identity: who})
 	}
-	req := leader.ResolveRequest{Activity: a, Result: c.Data, Identity: who}
+	req := leader.ResolveRequest{Activity: a, Result: history.Payload(c.Data), Identity: who}
 	if c.Data == nil {
 		req.Failure = &history.Failure{Type: "error", Message: c.Reason}
 	}

@@ -76,10 +76,7 @@ func kindsToList(f *history.UnhandledFilter) ([]history.UnhandledKind, error) {
 	case f.ID != "":
 		id, validate = &f.ID, history.ValidateOrchestrationID
 	}
-	if id.IsEntity() {
-		name, _, _ := strings.Cut(string((*id)[1:]), "@")
-		*id = history.InstanceID("@"+strings.ToLower(name)) + (*id)[1+len(name):]
-	}
+	*id = id.Canonical()
 	return slices.DeleteFunc(history.UnhandledKinds(), func(kind history.UnhandledKind) bool {
 		return len(f.Kinds) > 0 && !slices.Contains(f.Kinds, kind) || *id != "" && id.IsEntity() != (kind == history.UnhandledSignal)
 	}), validate(*id)

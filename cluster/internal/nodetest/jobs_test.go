@@ -39,7 +39,7 @@ func TestJobThroughCrashes(t *testing.T) {
 		request := func(id string) cluster.JobRequest {
 			return cluster.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID("x-" + id), Hub: other.Instance.Hub,
-				Filter: history.Filter{IDPrefix: "l", Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Raise, Event: "Item", Data: history.Payload("7")},
+				Filter: history.Filter{IDPrefix: "l", Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Raise, Event: "Item", Data: history.JSONPayload("7")},
 				Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
 			}
 		}

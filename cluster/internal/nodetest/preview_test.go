@@ -264,7 +264,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 					}
 					c := history.Change{Action: action}
 					if action == history.Raise {
-						c.Event, c.Data = "item", history.Payload("1")
+						c.Event, c.Data = "item", history.JSONPayload("1")
 					}
 					f(fmt.Sprint(i, "-", action), plot, c)
 				}

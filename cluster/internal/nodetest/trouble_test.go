@@ -102,7 +102,7 @@ func TestTroubleWaitsForAReleaseOrAJob(t *testing.T) {
 					t.Errorf("why: %s, %v", text, err)
 				}
 
-				s.job("a", "resolve-", history.Change{Action: history.Resolve, Data: history.Payload(`"by hand"`)})
+				s.job("a", "resolve-", history.Change{Action: history.Resolve, Data: history.JSONPayload(`"by hand"`)})
 				s.allEndIn("by hand", orders["resolve"]...)
 				s.bankIsBack.Store(true)
 				s.job("b", "retry-", history.Change{Action: history.RetryNow})

@@ -30,7 +30,7 @@ func printEntity(p *cli.Program, e history.EntityDetail) error {
 	if e.FailedCount > 0 {
 		cli.Printf(w, "Failed signals\t%d\n", e.FailedCount)
 	}
-	cli.Printf(w, "State\t%s\n", cli.Shown(e.State))
+	cli.Printf(w, "State\t%s\n", cli.Shown(history.Payload(e.State)))
 	printOperations(w, "WAITS SINCE", e.Queue, e.QueueLength)
 	printOperations(w, "DUE", e.Scheduled, e.ScheduledCount)
 	printFailedSignals(w, e)
@@ -76,7 +76,7 @@ func entityDetailJSON(e history.EntityDetail) entityDetailForm {
 		failed = append(failed, failedSignalJSON(f))
 	}
 	return entityDetailForm{
-		EntityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), cli.AsJSON(e.State)},
+		EntityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), cli.AsJSON(history.Payload(e.State))},
 		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount, e.Parked, e.Causes,
 	}
 }

@@ -42,10 +42,10 @@ Go code skips an event whose data is missing, or does not fit its type.`,
 			if payload == nil {
 				p.Note("the event has no data; Go code that expects data skips it; see --data")
 			}
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Raise, Event: args[0], Data: payload})
+			return m.change(ctx, p, c, &t, client.Change{Action: history.Raise, Event: args[0], Data: history.JSONPayload(payload)})
 		}
 		if m.dryRun {
-			return previewOne(ctx, p, c, &t, args[0], client.Change{Action: history.Raise, Event: args[1], Data: payload})
+			return previewOne(ctx, p, c, &t, args[0], client.Change{Action: history.Raise, Event: args[1], Data: history.JSONPayload(payload)})
 		}
 		err = sender(c).RaiseEvent(ctx, history.InstanceID(args[0]), args[1], payload)
 		if errors.Is(err, client.ErrNotTaken) {

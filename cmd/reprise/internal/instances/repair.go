@@ -112,7 +112,7 @@ this name that have failed, and wait for their next attempt or for a repair.`,
 			return err
 		}
 		if len(args) == 0 {
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Resolve, Data: payload, Reason: message})
+			return m.change(ctx, p, c, &t, client.Change{Action: history.Resolve, Data: history.JSONPayload(payload), Reason: message})
 		}
 		id := history.InstanceID(args[0])
 		task, err := taskOf(args)

@@ -1,40 +1,38 @@
-package api
+package history
 
 import (
 	"bytes"
 	"encoding/json"
 	"unicode/utf8"
-
-	"github.com/reprise-run/reprise/history"
 )
 
-// Value is a user's payload in a request or an answer. Give its field the option omitzero.
+// JSONPayload is a user's payload in a request or an answer. Give its field the option omitzero.
 //
 // A payload that is compact JSON stands there as it is. All other bytes stand as {"$bytes": BASE64}, so that each payload
 // arrives exactly as it was sent.
-type Value history.Payload
+type JSONPayload Payload
 
-// otherBytes is the form of a [Value] that is not compact JSON.
+// otherBytes is the form of a [JSONPayload] that is not compact JSON.
 type otherBytes struct {
 	Bytes []byte `json:"$bytes"`
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (v Value) MarshalJSON() ([]byte, error) {
-	if compact, ok := v.compact(); ok && len(compact) == len(v) && !namesBytes(v) {
+func (v JSONPayload) MarshalJSON() ([]byte, error) {
+	if compact, ok := v.Compact(); ok && len(compact) == len(v) && !namesBytes(v) {
 		return v, nil
 	}
 	return json.Marshal(otherBytes{v})
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (v *Value) UnmarshalJSON(data []byte) error {
+func (v *JSONPayload) UnmarshalJSON(data []byte) error {
 	if !namesBytes(data) {
 		*v = bytes.Clone(data)
 		return nil
 	}
 	var other otherBytes
-	err := decodeStrictly(data, &other)
+	err := unmarshalKnown(data, &other)
 	*v = other.Bytes
 	return err
 }
@@ -45,8 +43,8 @@ func namesBytes(data []byte) bool {
 	return isObject && bytes.HasPrefix(bytes.TrimSpace(rest), []byte(`"$bytes"`))
 }
 
-// compact returns the value without spaces, if it is JSON that a message can hold.
-func (v Value) compact() (_ Value, ok bool) {
+// Compact returns the value without spaces, if it is JSON that a message can hold.
+func (v JSONPayload) Compact() (_ JSONPayload, ok bool) {
 	const nest = "[[[[[[[[[[[[[[[[" // parsers limit the depth, and the message adds to that of the value
 	const unnest = "]]]]]]]]]]]]]]]]"
 	if !utf8.Valid(v) || !json.Valid(v) {
@@ -57,4 +55,12 @@ func (v Value) compact() (_ Value, ok bool) {
 		return nil, false
 	}
 	return out.Bytes()[len(nest) : out.Len()-len(unnest)], true
+}
+
+// unmarshalKnown is [json.Unmarshal], but refuses unknown fields. A decoder does not pass that setting on to the methods
+// UnmarshalJSON of a request's parts.
+func unmarshalKnown(data []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	return d.Decode(into)
 }

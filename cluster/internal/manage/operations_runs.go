@@ -1,0 +1,182 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/history"
+)
+
+// errRepeats refuses a restart without the caller's consent.
+var errRepeats = api.Errorf(api.CodeRefused, "a restart runs all steps again, also those that have had their effect; "+
+	"rewind a failed run instead, or set allowRepeats (in Go: client.AllowRepeats(), or client.RepeatAllSteps() for a job)")
+
+func (m *Rooms) bindSteering(h api.Handlers) {
+	api.Bind(h, api.Cancel, func(ctx context.Context, c api.Call, p api.ReasonParams) (api.None, error) {
+		return api.None{}, m.Runs.Cancel(ctx, api.CancelRequest{Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Identity: c.Identity})
+	})
+	api.Bind(h, api.Terminate, func(ctx context.Context, c api.Call, p api.TerminateParams) (api.None, error) {
+		return api.None{}, m.Runs.Terminate(ctx, api.TerminateRequest{
+			Instance: c.Instance(p.ID), Run: c.Run, Reason: history.Payload(p.Reason), Recurse: !p.WithoutChildren, Identity: c.Identity,
+		})
+	})
+	api.Bind(h, api.Suspend, func(ctx context.Context, c api.Call, p api.SuspendParams) (api.None, error) {
+		return api.None{}, m.Runs.Suspend(ctx, api.SuspendRequest{
+			Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Recurse: !p.WithoutChildren, Identity: c.Identity,
+		})
+	})
+	api.Bind(h, api.Resume, func(ctx context.Context, c api.Call, p api.ReasonParams) (api.None, error) {
+		return api.None{}, m.Runs.Resume(ctx, api.ResumeRequest{Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Identity: c.Identity})
+	})
+	api.Bind(h, api.Rewind, func(ctx context.Context, c api.Call, p api.RewindParams) (api.None, error) {
+		return api.None{}, m.Repairs.Rewind(ctx, api.RewindRequest{
+			Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Undone: p.Undone, Guard: p.Guard, Identity: c.Identity,
+		})
+	})
+	api.Bind(h, api.Restart, func(ctx context.Context, c api.Call, p api.RestartParams) (api.OneInstance, error) {
+		if !p.AllowRepeats {
+			return api.OneInstance{}, errRepeats
+		}
+		as := cmp.Or(p.NewID, p.ID)
+		if p.NewID == "" && p.RandomID {
+			as = copyID(c, p.ID)
+		}
+		_, err := m.Repairs.Restart(ctx, RestartRequest{Instance: c.Instance(p.ID), Run: c.Run, As: as, Execution: newExecutionID(), Identity: c.Identity})
+		return api.OneInstance{ID: as}, err
+	})
+	api.Bind(h, api.Fork, func(ctx context.Context, c api.Call, p api.ForkParams) (api.Forked, error) {
+		p.NewID = cmp.Or(p.NewID, copyID(c, p.ID))
+		event, err := m.Repairs.Fork(ctx, forkRequest(c, p))
+		return api.Forked{ID: p.NewID, Event: int(event)}, err
+	})
+	api.Bind(h, api.Purge, func(ctx context.Context, c api.Call, p api.PurgeParams) (api.Purged, error) {
+		n, err := m.Runs.Purge(ctx, api.PurgeRequest{Instance: c.Instance(p.ID), Run: c.Run, Identity: c.Identity}, p.Recursive)
+		return api.Purged{Count: n}, err
+	})
+}
+
+func forkRequest(c api.Call, p api.ForkParams) ForkRequest {
+	return ForkRequest{Instance: c.Instance(p.ID), Run: c.Run, Event: p.Event, As: p.NewID, Execution: newExecutionID(), Identity: c.Identity, Undone: p.Undone}
+}
+
+// copyID returns an ID for the restart or the fork of an instance. A repeated request gets the same one, and so finds
+// what it has started.
+func copyID(c api.Call, of history.InstanceID) history.InstanceID {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", of, c.Identity.ID))
+	return history.InstanceID(hex.EncodeToString(sum[:16]))
+}
+
+func newExecutionID() history.ExecutionID {
+	var random [16]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return history.ExecutionID(hex.EncodeToString(random[:]))
+}
+
+func (m *Rooms) bindRepairs(h api.Handlers) {
+	api.Bind(h, api.RetryActivity, func(ctx context.Context, c api.Call, p api.TaskParams) (api.None, error) {
+		activity, err := pendingActivity(c, p)
+		if err == nil {
+			err = m.Repairs.RetryNow(ctx, api.RetryNowRequest{Activity: activity, Identity: c.Identity})
+		}
+		return api.None{}, err
+	})
+	api.Bind(h, api.ResolveActivity, func(ctx context.Context, c api.Call, p api.ResolveParams) (api.None, error) {
+		req, err := resolveRequest(c, p)
+		if err == nil {
+			err = m.Repairs.Resolve(ctx, req)
+		}
+		return api.None{}, err
+	})
+	api.Bind(h, api.LetFail, func(ctx context.Context, c api.Call, p api.AnyInstance) (api.None, error) {
+		return api.None{}, m.Repairs.LetFail(ctx, api.LetFailRequest{Instance: c.Instance(p.ID), Run: c.Run, Identity: c.Identity})
+	})
+}
+
+func pendingActivity(c api.Call, p api.TaskParams) (a api.PendingActivity, err error) {
+	if p.ID.IsEntity() && p.TaskID() != history.NoID {
+		err = fmt.Errorf("%w: an entity has no activities; leave the task out", api.ErrInvalid)
+	}
+	return api.PendingActivity{Instance: c.Instance(p.ID), Run: c.Run, TaskID: p.TaskID()}, err
+}
+
+func resolveRequest(c api.Call, p api.ResolveParams) (req api.ResolveRequest, err error) {
+	if p.Failure != nil && p.Result != nil {
+		return req, fmt.Errorf("%w: give a result or a failure, not both", api.ErrInvalid)
+	}
+	req = api.ResolveRequest{Result: history.Payload(p.Result), Failure: givenFailure(p.Failure), Identity: c.Identity}
+	req.Activity, err = pendingActivity(c, p.TaskParams)
+	return req, err
+}
+
+// givenFailure copies a failure that a caller has sent as JSON. It leaves out what would break its readers: a null among
+// the inner ones, and Extra, which they take for protobuf.
+func givenFailure(f *history.Failure) *history.Failure {
+	if f == nil {
+		return nil
+	}
+	clean := *f
+	clean.Inner, clean.Extra = nil, nil
+	for _, inner := range f.Inner {
+		if inner != nil {
+			clean.Inner = append(clean.Inner, givenFailure(inner))
+		}
+	}
+	return &clean
+}
+
+func (m *Rooms) bindPreviews(h api.Handlers) {
+	api.Bind(h, api.PreviewChange, func(ctx context.Context, c api.Call, p api.PreviewParams) (history.Preview, error) {
+		return forCaller(ctx, c, p.Action)(m.Repairs.previewChange(ctx, c.Instance(p.ID), p.WithDefaults(), p.NewID))
+	})
+	api.Bind(h, api.PreviewFork, func(ctx context.Context, c api.Call, p api.ForkParams) (history.Preview, error) {
+		return forCaller(ctx, c, history.Restart)(m.Repairs.PreviewFork(ctx, forkRequest(c, p))) // a fork needs the same role
+	})
+	api.Bind(h, api.PreviewRetry, func(ctx context.Context, c api.Call, p api.TaskParams) (history.Preview, error) {
+		activity, err := pendingActivity(c, p)
+		if err != nil {
+			return history.Preview{}, err
+		}
+		return forCaller(ctx, c, history.RetryNow)(m.Repairs.PreviewRetry(ctx, activity.Instance, activity.TaskID))
+	})
+	api.Bind(h, api.PreviewResolve, func(ctx context.Context, c api.Call, p api.ResolveParams) (history.Preview, error) {
+		req, err := resolveRequest(c, p)
+		if err != nil {
+			return history.Preview{}, err
+		}
+		return forCaller(ctx, c, history.Resolve)(m.Repairs.previewResolve(ctx, req))
+	})
+	api.Bind(h, api.GetRefusals, func(ctx context.Context, c api.Call, p api.OneInstance) (api.Refusals, error) {
+		all, err := m.Repairs.Refusals(ctx, c.Instance(p.ID))
+		if err != nil {
+			return api.Refusals{}, err
+		}
+		for _, action := range history.JobActions() {
+			if text := cmp.Or(all[action], missingRole(ctx, c, action)); text != "" {
+				all[action] = text
+			}
+		}
+		return api.Refusals{ByAction: all}, nil
+	})
+}
+
+// forCaller returns a function that refuses an action in its preview if the caller lacks the role for it.
+func forCaller(ctx context.Context, c api.Call, action history.Action) func(history.Preview, error) (history.Preview, error) {
+	return func(p history.Preview, err error) (history.Preview, error) {
+		p.Refusal = cmp.Or(p.Refusal, missingRole(ctx, c, action))
+		return p, err
+	}
+}
+
+// missingRole says which role the caller lacks for an action. Empty: none.
+func missingRole(ctx context.Context, c api.Call, action history.Action) string {
+	if need := api.NeedOf(action); !access.May(ctx, need, string(c.Hub)) {
+		return fmt.Sprintf("You need the role %s in the task hub %q.", need.Role, c.Hub)
+	}
+	return ""
+}
