@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // maxAuditedText bounds each text of a change, so that a long one cannot push other fields out of the record.
@@ -21,8 +23,14 @@ func Audited(request, answer any) Subject {
 	return s
 }
 
+// forAudit removes payloads, and the texts of failures, which may quote them.
+var forAudit = Conversion{
+	Payload: func(history.Payload) history.Payload { return nil },
+	Failure: func(f *history.Failure) *history.Failure { return &history.Failure{Type: f.Type, Code: f.Code} },
+}
+
 func (s *Subject) changeIn(request any) (string, error) {
-	data, err := Encode(WithoutPayloads(request))
+	data, err := Encode(forAudit.Apply(request))
 	if err != nil {
 		return "", err
 	}

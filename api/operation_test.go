@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/filled"
 )
 
 func TestRowsAreComplete(t *testing.T) {
@@ -29,7 +29,7 @@ func TestRowsAreComplete(t *testing.T) {
 // No converter stands between a handler and its caller, so a field that JSON drops would be lost in silence.
 func TestEveryFieldSurvivesJSON(t *testing.T) {
 	for _, op := range Operations() {
-		request, answer := filled(t, op.Request), filled(t, op.Answer)
+		request, answer := filled.Value(t, op.Request), filled.Value(t, op.Answer)
 		data, err := Encode(request)
 		if err != nil {
 			t.Fatalf("%s: %v", op.Name, err)
@@ -43,66 +43,6 @@ func TestEveryFieldSurvivesJSON(t *testing.T) {
 		}
 		if err != nil || !reflect.DeepEqual(got.Elem().Interface(), answer) {
 			t.Errorf("the answer of %s\n%+v\narrives as\n%+v, %v", op.Name, answer, got.Elem(), err)
-		}
-	}
-}
-
-// filled returns a value in which no field is zero. It checks that each field has a name for JSON.
-func filled(t *testing.T, of reflect.Type) any {
-	v := reflect.New(of).Elem()
-	fill(t, v, map[reflect.Type]bool{})
-	return v.Interface()
-}
-
-func fill(t *testing.T, v reflect.Value, above map[reflect.Type]bool) {
-	switch typ := v.Type(); {
-	case typ == reflect.TypeFor[time.Time]():
-		v.Set(reflect.ValueOf(time.Unix(1e9, 1).UTC()))
-	case typ.Kind() == reflect.String:
-		v.SetString("text")
-	case typ.Kind() == reflect.Bool:
-		v.SetBool(true)
-	case v.CanInt():
-		v.SetInt(1)
-	case v.CanUint():
-		v.SetUint(1)
-	case v.CanFloat():
-		v.SetFloat(0.5)
-	case typ.Kind() == reflect.Struct:
-		for f, value := range v.Fields() {
-			if f.Tag.Get("json") == "-" { // it is for nodes only
-				continue
-			}
-			_, ownForm := v.Interface().(json.Marshaler)
-			if name := f.Tag.Get("json"); f.IsExported() && !f.Anonymous && !ownForm && (name == "" || strings.ToLower(name[:1]) != name[:1]) {
-				t.Errorf("%v.%s needs a name for JSON that begins in lower case", typ, f.Name)
-			}
-			if value.CanSet() {
-				fill(t, value, above)
-			}
-		}
-	case typ.Kind() == reflect.Array:
-		for i := range v.Len() {
-			fill(t, v.Index(i), above)
-		}
-	case above[typ]: // it contains itself
-	default:
-		above[typ] = true
-		defer delete(above, typ)
-		element := reflect.New(typ.Elem())
-		fill(t, element.Elem(), above)
-		switch typ.Kind() {
-		case reflect.Pointer:
-			v.Set(element)
-		case reflect.Slice:
-			v.Set(reflect.Append(v, element.Elem()))
-		case reflect.Map:
-			key := reflect.New(typ.Key()).Elem()
-			fill(t, key, above)
-			v.Set(reflect.MakeMap(typ))
-			v.SetMapIndex(key, element.Elem())
-		default:
-			t.Errorf("%v cannot cross the network", typ)
 		}
 	}
 }
@@ -183,6 +123,14 @@ func TestPayloadsAreFoundEverywhere(t *testing.T) {
 func TestAuditHasTheRequestWithoutPayloads(t *testing.T) {
 	got := Audited(order{Note: strings.Repeat("é", 1000), Input: Value(`"secret"`)}, order{Instance: "made-by-the-node"})
 	if want := (Subject{Instance: "made-by-the-node", Change: `{"note":"` + strings.Repeat("é", 128) + `…"}`}); got != want {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+}
+
+func TestAuditHasNoTokenAndNoTextOfAFailure(t *testing.T) {
+	token := history.AttemptToken{Hub: "default", Instance: "order-7", Execution: "e", TaskID: 1}
+	got := Audited(FailureParams{Token: token.String(), Failure: &history.Failure{Type: "Declined", Message: "card 4111"}}, nil)
+	if want := (Subject{Instance: "order-7", Change: `{"failure":{"message":"","type":"Declined"}}`}); got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 }

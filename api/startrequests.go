@@ -64,6 +64,15 @@ const (
 // in the map means ReuseRefuse.
 type ReusePolicy map[history.Status]ReuseAction
 
+// KeepOthers makes the policy use the existing instance in each status in which it does not replace it.
+func (p ReusePolicy) KeepOthers() {
+	for _, s := range []history.Status{history.Pending, history.Running, history.Suspended, history.Completed, history.Failed, history.Canceled, history.Terminated} {
+		if p[s] == ReuseRefuse {
+			p[s] = ReuseKeep
+		}
+	}
+}
+
 // DefaultReuse replaces an instance that has ended, and refuses to replace one that has not. It is
 // the policy of a restart, and of a start that asks to replace an ended run.
 func DefaultReuse() ReusePolicy {

@@ -27,16 +27,21 @@ type Subject struct {
 // field returns where the subject keeps the field of a request that has this name in JSON; nil if it does not.
 func (s *Subject) field(name string) *string {
 	return map[string]*string{
-		"instanceId": &s.Instance, "entityId": &s.Instance, "node": &s.Node, "jobId": &s.Job,
+		"instanceId": &s.Instance, "entityId": &s.Instance, "token": &s.Instance, "node": &s.Node, "jobId": &s.Job,
 		"schedule": &s.Schedule, "queue": &s.Queue, "limiter": &s.Limiter, "taskHub": &s.TaskHub,
 	}[name]
 }
 
 // SubjectOf returns what a call is about, without the change. A request says so by the names of its fields in JSON:
-// instanceId, entityId, node, jobId, schedule, queue, limiter and taskHub. Pass the answer, too, for IDs that the node makes.
+// instanceId, entityId, token (of an attempt), node, jobId, schedule, queue, limiter and taskHub. Pass the answer, too, for
+// IDs that the node makes.
 func SubjectOf(messages ...any) (s Subject) {
 	for _, m := range messages {
 		for _, f := range textFields(m) {
+			if f.name == "token" { // it lets its holder end the attempt, so no log may have it
+				token, _ := history.ParseAttemptToken(f.value) // an invalid one is about nothing
+				f.value = string(token.Instance)
+			}
 			if to := s.field(f.name); to != nil && *to == "" {
 				*to = f.value
 			}

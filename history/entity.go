@@ -35,6 +35,19 @@ func (id InstanceID) Canonical() InstanceID {
 	return id
 }
 
+// EntityPrefix returns the prefix of entity IDs for a text, in which the first @ may be missing, and the name may have
+// capitals.
+func EntityPrefix(text string) InstanceID {
+	if text == "" {
+		return ""
+	}
+	name, key, hasKey := strings.Cut(strings.TrimPrefix(text, "@"), "@")
+	if !hasKey {
+		return InstanceID("@" + strings.ToLower(name))
+	}
+	return EntityID(name, key)
+}
+
 // MaxEntityIDBytes is the longest ID of an entity, in bytes. The Durable Task SDKs expect
 // this limit of a server.
 const MaxEntityIDBytes = 100

@@ -155,6 +155,19 @@ const mayCall = `
 /reprise.v1.QueueService/ListQueues              read operate administer root node
 /reprise.v1.QueuedStartService/ExecuteQueued     operate administer root node
 /reprise.v1.QueuedStartService/StartQueued       operate administer root node
+/reprise.v1.Operations/Start                 operate administer root node
+/reprise.v1.Operations/RaiseEvent            operate administer root node
+/reprise.v1.Operations/Update                operate administer root node
+/reprise.v1.Operations/SignalEntity          operate administer root node
+/reprise.v1.Operations/CallEntity            operate administer root node
+/reprise.v1.Operations/GetInstance           read operate administer root node
+/reprise.v1.Operations/Wait                  read operate administer root node
+/reprise.v1.Operations/GetHistory            read operate administer root node
+/reprise.v1.Operations/Query                 read operate administer root node
+/reprise.v1.Operations/GetEntity             read operate administer root node
+/reprise.v1.Operations/ListEntities          read operate administer root node
+/reprise.v1.Operations/CompleteActivity      work operate administer root node
+/reprise.v1.Operations/FailActivity          work operate administer root node
 /reprise.v1.Operations/ChangeLimiter         operate administer root node
 /reprise.v1.Operations/GetLimiter            read operate administer root node
 /reprise.v1.Operations/ListLimiters          read operate administer root node

@@ -11,6 +11,10 @@ import (
 // bindOperations returns a handler for each operation of package api.
 func (m *Rooms) bindOperations() api.Handlers {
 	h := api.Handlers{}
+	m.bindStarts(h)
+	m.bindMessages(h)
+	m.bindEntities(h)
+	m.bindAttempts(h)
 	m.bindLists(h)
 	m.bindDiagnosis(h)
 	m.bindSteering(h)
