@@ -3,7 +3,7 @@
 
 # Packages for the race detector, which also covers the build with cgo. The tests of partition/leader run the code of
 # partition, too, and those of cluster run raftlog. All have their small doses; "make hunt" has the full ones.
-race_packages=(./engine/... ./internal/peer/... ./internal/executor/... ./internal/tether/... ./client/...
+race_packages=(./engine/... ./internal/peer/... ./internal/executor/... ./internal/workerconn/... ./client/...
   ./raftlog/internal/... ./cluster/... ./internal/goworker/... ./internal/nodeproc ./partition/leader ./worker/...)
 # The tests of this package that have the tag long would cost more than all others together, so they run nightly.
 whole_nodes=./cluster/internal/nodetest

@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -147,9 +147,9 @@ func (c *distantCluster) findLeaders() bool {
 }
 
 func (c *distantCluster) connectWorker(name string, to *cluster.Node, log *slog.Logger) {
-	connect := func(ctx context.Context, serve func(tether.Stream) error) error {
+	connect := func(ctx context.Context, serve func(workerconn.Stream) error) error {
 		ctx, cut := context.WithCancelCause(ctx)
-		here, there := tether.Pipe(ctx)
+		here, there := workerconn.Pipe(ctx)
 		go func() { cut(to.Hosts().ConnectGoWorker(ctx, cluster.WorkerCaller{Hub: history.DefaultTaskHub}, there)) }()
 		cut(serve(here))
 		return context.Cause(ctx)

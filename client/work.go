@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/outage"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 //
 // It gives a worker its main stream, to one node after the other, until ctx is done or waiting cannot help. Meanwhile it
 // keeps side connections to the other nodes.
-func (c *Client) ServeWork(ctx context.Context, worker tether.Caller) error {
+func (c *Client) ServeWork(ctx context.Context, worker workerconn.Caller) error {
 	if c.badHub != nil {
 		return fmt.Errorf("connect the worker: %w: %w", ErrInvalid, c.badHub)
 	}
@@ -62,7 +62,7 @@ func (c *Client) ServeWork(ctx context.Context, worker tether.Caller) error {
 // token and log. Side connections use only the client, the worker and shown.
 type workStreams struct {
 	*Client
-	worker  tether.Caller
+	worker  workerconn.Caller
 	request tokenRequest
 	shown   sharedToken
 
@@ -203,7 +203,7 @@ func (s *workStreams) log(what string, err error) {
 // streamUser is what differs between the main stream and the others.
 type streamUser struct {
 	token    string
-	serve    func(tether.Stream) error
+	serve    func(workerconn.Stream) error
 	accepted func()
 	// follow calls show with each new token, until ctx is done.
 	follow func(ctx context.Context, show func(string))
@@ -239,14 +239,14 @@ func (s *workStreams) stream(ctx context.Context, to *link, cluster string, user
 		case <-ctx.Done():
 			return
 		}
-		user.follow(ctx, func(next string) { _ = stream.Send(tether.NewToken(next)) }) // Recv reports the errors of Send
+		user.follow(ctx, func(next string) { _ = stream.Send(workerconn.NewToken(next)) }) // Recv reports the errors of Send
 	})
 	err = user.serve(stream)
-	if errors.Is(err, tether.ErrSilent) {
+	if errors.Is(err, workerconn.ErrSilent) {
 		to.suspect.Store(true)
 	}
 	if trailer := stream.trailer.Load(); trailer != nil {
-		if to := trailer.Get(tether.MovedTrailer); len(to) > 0 {
+		if to := trailer.Get(workerconn.MovedTrailer); len(to) > 0 {
 			movedTo = to[0]
 		}
 		if errors.Is(err, io.EOF) {
@@ -283,7 +283,7 @@ func (s *workStream) Recv() (*reprisev1.WorkFrames, error) {
 	return m, err
 }
 
-// EndedByNode implements [tether.Explained].
+// EndedByNode implements [workerconn.Explained].
 func (s *workStream) EndedByNode() bool {
 	trailer := s.trailer.Load()
 	return trailer != nil && len(trailer.Get("reprise-error")) > 0

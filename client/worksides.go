@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 	// lasted for steadySide ends that.
 	firstSidePause, longestSidePause = time.Second, 5 * time.Minute
 	steadySide                       = time.Minute
-	// sidePace is the time between two new side connections, after the first [tether.MaxSides]. Each changes the worker's
+	// sidePace is the time between two new side connections, after the first [workerconn.MaxSides]. Each changes the worker's
 	// offer three times, and nodes allow one change a second.
 	sidePace = 4 * time.Second
 )
@@ -42,7 +42,7 @@ type sideStream struct {
 
 // keepSides returns when ctx is done, and all side connections have ended.
 func (s *workStreams) keepSides(ctx context.Context) {
-	sides := &sideStreams{workStreams: s, byAddress: make(map[string]*sideStream), ended: make(chan *sideStream, tether.MaxSides)}
+	sides := &sideStreams{workStreams: s, byAddress: make(map[string]*sideStream), ended: make(chan *sideStream, workerconn.MaxSides)}
 	var streams sync.WaitGroup
 	defer streams.Wait()
 	for pause := longestLook; ; {
@@ -89,7 +89,7 @@ func (s *sideStreams) openMissing(ctx context.Context, streams *sync.WaitGroup) 
 			s.byAddress[l.address] = new(sideStream)
 		}
 		side, now := s.byAddress[l.address], time.Now()
-		if side.open || l.address == main || now.Before(side.notBefore) || s.open == tether.MaxSides || s.paid.Sub(now) > (tether.MaxSides-1)*sidePace {
+		if side.open || l.address == main || now.Before(side.notBefore) || s.open == workerconn.MaxSides || s.paid.Sub(now) > (workerconn.MaxSides-1)*sidePace {
 			continue
 		}
 		side.open, side.began, s.open = true, now, s.open+1
@@ -106,7 +106,7 @@ func (s *sideStreams) serveSide(ctx context.Context, to *link, cluster string) {
 	token, replaced := s.shown.get()
 	accepted, _, err := s.stream(ctx, to, cluster, streamUser{
 		token: token, accepted: func() {},
-		serve: func(stream tether.Stream) error { return s.worker.Sides.Serve(ctx, stream) },
+		serve: func(stream workerconn.Stream) error { return s.worker.Sides.Serve(ctx, stream) },
 		follow: func(ctx context.Context, show func(string)) {
 			for {
 				select {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/internal/declared"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // Run runs the code of the registry for the client's task hub. It is [New] and [Worker.Run] in one call.
@@ -108,7 +108,7 @@ func (w *Worker) Serving() error { return w.inner.Serving() }
 func (w *Worker) Collector() prometheus.Collector { return w.inner }
 
 // connect implements [goworker.Config].Connect. A worker that no node takes declares no schedules.
-func (w *Worker) connect(ctx context.Context, serve func(tether.Stream) error) error {
+func (w *Worker) connect(ctx context.Context, serve func(workerconn.Stream) error) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,5 +121,5 @@ func (w *Worker) connect(ctx context.Context, serve func(tether.Stream) error) e
 		case <-ctx.Done():
 		}
 	})
-	return w.client.ServeWork(ctx, tether.Caller{Serve: serve, Accepted: sync.OnceFunc(func() { close(accepted) }), Log: w.inner.Log(), Sides: w.inner.Sides()})
+	return w.client.ServeWork(ctx, workerconn.Caller{Serve: serve, Accepted: sync.OnceFunc(func() { close(accepted) }), Log: w.inner.Log(), Sides: w.inner.Sides()})
 }

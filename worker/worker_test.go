@@ -26,7 +26,7 @@ import (
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -183,14 +183,14 @@ func TestAWorkerWaitsForEverAndSaysSoRarely(t *testing.T) {
 func TestAWorkerOfRelease05GivesUpAtOnce(t *testing.T) {
 	offer := workerwire.Offer{Name: "old", About: history.GoWorker{Process: "1", Code: "1", Release: "0.5"}}
 	streams := 0
-	err := dial(t, startNode(t, cluster.Config{}).APIAddr()).ServeWork(t.Context(), tether.Caller{
-		Serve: func(stream tether.Stream) error {
+	err := dial(t, startNode(t, cluster.Config{}).APIAddr()).ServeWork(t.Context(), workerconn.Caller{
+		Serve: func(stream workerconn.Stream) error {
 			streams++
-			conn := tether.New(t.Context(), stream)
+			conn := workerconn.New(t.Context(), stream)
 			if err := workerwire.Send(conn, workerwire.NoteOffer, offer); err != nil {
 				return err
 			}
-			return conn.Run(tether.Handlers{})
+			return conn.Run(workerconn.Handlers{})
 		},
 		Accepted: func() { t.Error("the node has taken the worker") }, Log: slog.New(slog.DiscardHandler),
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/timeline"
@@ -155,7 +155,7 @@ type Backend interface {
 	AnswerWorkItem(ctx context.Context, a workers.Answer) error
 	// StreamWorkItemHistory sends the past events that a work item has left out.
 	StreamWorkItemHistory(ctx context.Context, from workers.Caller, id history.InstanceID, send func(*durabletask.HistoryChunk) error) error
-	ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error
+	ConnectGoWorker(ctx context.Context, from workers.Caller, stream workerconn.Stream) error
 	// AnswerRefused says that a worker has answered with a token that has expired.
 	AnswerRefused(ctx context.Context, a workers.Answer, refusal error) error
 

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // workerService connects Go workers.
@@ -26,19 +26,19 @@ func (s *workerService) Work(stream grpc.BidiStreamingServer[reprisev1.WorkFrame
 	if err != nil {
 		return err
 	}
-	if err := stream.SetHeader(metadata.Pairs(tether.RenewsHeader, "true")); err != nil {
+	if err := stream.SetHeader(metadata.Pairs(workerconn.RenewsHeader, "true")); err != nil {
 		return err
 	}
-	frames, stop := tether.TakeTokens(stream.Context(), stream, access.Renew)
+	frames, stop := workerconn.TakeTokens(stream.Context(), stream, access.Renew)
 	defer stop()
 	err = s.backend.ConnectGoWorker(stream.Context(), from, frames)
-	if moved, ok := errors.AsType[tether.Moved](err); ok {
-		stream.SetTrailer(metadata.Pairs(tether.MovedTrailer, moved.To))
+	if moved, ok := errors.AsType[workerconn.Moved](err); ok {
+		stream.SetTrailer(metadata.Pairs(workerconn.MovedTrailer, moved.To))
 	}
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil
-	case errors.Is(err, tether.ErrSilent):
+	case errors.Is(err, workerconn.ErrSilent):
 		return fmt.Errorf("%w: the node has not heard from the worker for some seconds", cluster.ErrUnavailable)
 	default:
 		return err

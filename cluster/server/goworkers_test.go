@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // goWorkerFake keeps the stream of each worker open, and tells its task hub.
@@ -27,9 +27,9 @@ type goWorkerFake struct {
 	hubs chan history.TaskHub
 }
 
-func (f goWorkerFake) ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error {
+func (f goWorkerFake) ConnectGoWorker(ctx context.Context, from workers.Caller, stream workerconn.Stream) error {
 	f.hubs <- from.Hub
-	return tether.New(ctx, stream).Run(tether.Handlers{})
+	return workerconn.New(ctx, stream).Run(workerconn.Handlers{})
 }
 
 func TestAGoWorkerNeedsItsRoleForAsLongAsItIsConnected(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/timeline"
@@ -139,7 +139,7 @@ func (idle) AnswerWorkItem(context.Context, workers.Answer) error { return errId
 func (idle) StreamWorkItemHistory(context.Context, workers.Caller, history.InstanceID, func(*durabletask.HistoryChunk) error) error {
 	return errIdle
 }
-func (idle) ConnectGoWorker(context.Context, workers.Caller, tether.Stream) error { return errIdle }
+func (idle) ConnectGoWorker(context.Context, workers.Caller, workerconn.Stream) error { return errIdle }
 func (idle) CreateCluster(context.Context, int) (cluster.Creation, error) {
 	return cluster.Creation{}, errIdle
 }

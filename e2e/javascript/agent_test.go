@@ -146,7 +146,7 @@ func (a *agentTest) command(ctx context.Context, role string, node int, args ...
 }
 
 func (a *agentTest) startWorker(i int) {
-	cmd := a.command(context.Background(), "work", i, tether, "worker.ts")
+	cmd := a.command(context.Background(), "work", i, workerconn, "worker.ts")
 	_, err := cmd.StdinPipe()
 	must(a.t, errors.Join(err, cmd.Start()))
 	a.workers[i] = cmd

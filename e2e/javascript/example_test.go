@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
-// tether ends Node.js with its input. That ends when the test does, even if it is killed.
-const tether = `--import=data:text/javascript,process.stdin.on("end", () => process.exit()).resume()`
+// workerconn ends Node.js with its input. That ends when the test does, even if it is killed.
+const workerconn = `--import=data:text/javascript,process.stdin.on("end", () => process.exit()).resume()`
 
 // exampleCommand returns a program of examples/typescript that prefers one node.
 func exampleCommand(ctx context.Context, t *testing.T, example Project, c *testcluster.Cluster, node int, args ...string) *exec.Cmd {

@@ -69,7 +69,7 @@ func loseNode(t *testing.T, strike func(*testcluster.Node) error, runsOn time.Du
 	}))
 	defer bank.Close()
 	defer answer()
-	worker := exampleCommand(t.Context(), t, source, c, 0, tether, "--input-type=module", "--eval", payingWorker)
+	worker := exampleCommand(t.Context(), t, source, c, 0, workerconn, "--input-type=module", "--eval", payingWorker)
 	worker.Env = append(worker.Env, "BANK_URL="+bank.URL)
 	_, err = worker.StdinPipe()
 	must(t, errors.Join(err, worker.Start()))

@@ -158,7 +158,7 @@ func openShop(ctx context.Context, t *testing.T, example Project, c *testcluster
 }
 
 func (s *shop) startWorker(args ...string) *exec.Cmd {
-	cmd := exampleCommand(s.t.Context(), s.t, s.example, s.cluster, 0, append([]string{tether}, args...)...)
+	cmd := exampleCommand(s.t.Context(), s.t, s.example, s.cluster, 0, append([]string{workerconn}, args...)...)
 	cmd.Env = append(cmd.Env, "TASK_HUB="+string(s.api.TaskHubName()), "PROVIDER_URL="+s.url)
 	_, err := cmd.StdinPipe()
 	must(s.t, errors.Join(err, cmd.Start()))

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/streambuf"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -40,8 +40,8 @@ type attempts struct {
 
 	mu   sync.Mutex // guards the fields below, and the attempts
 	byID map[contract.AttemptID]*attempt
-	main *tether.Conn // nil between two main connections
-	busy bool         // a timer will send what found no room
+	main *workerconn.Conn // nil between two main connections
+	busy bool             // a timer will send what found no room
 	// attached is when attempts last came to the main connection.
 	attached time.Time
 	// writing has the batches whose verdict a connection owes.
@@ -51,7 +51,7 @@ type attempts struct {
 // attempt stays in the table until the node has said to forget it, and its function has returned.
 type attempt struct {
 	task      contract.ActivityTask // without its input and its progress
-	conn      *tether.Conn          // whose node has its lease; nil: it waits for a claim
+	conn      *workerconn.Conn      // whose node has its lease; nil: it waits for a claim
 	began     time.Time
 	cancel    context.CancelCauseFunc
 	progress  history.Payload          // the newest; nil: none
@@ -86,7 +86,7 @@ func activityLimits(r *reprise.Registry) map[string]history.ActivityLimits {
 }
 
 // run begins an attempt, unless the worker has it already.
-func (as *attempts) run(conn *tether.Conn, task contract.ActivityTask) error {
+func (as *attempts) run(conn *workerconn.Conn, task contract.ActivityTask) error {
 	named := task.KeptInput.Bytes > 0
 	if named {
 		task.Input = as.inputs.take(task.Attempt, task.KeptInput)
@@ -259,7 +259,7 @@ func (as *attempts) sendBeat(a *attempt) bool {
 
 // sendAll sends what waits, as far as there is room. Call with mu held.
 func (as *attempts) sendAll() {
-	var full []*tether.Conn
+	var full []*workerconn.Conn
 	for _, a := range as.byID {
 		if !slices.Contains(full, a.conn) && !as.send(a) {
 			full = append(full, a.conn)
@@ -268,14 +268,14 @@ func (as *attempts) sendAll() {
 }
 
 // note sends a note. If it returns false, a timer or the next connection calls sendAll. Call with mu held.
-func (as *attempts) note(conn *tether.Conn, method tether.Method, note any) bool {
+func (as *attempts) note(conn *workerconn.Conn, method workerconn.Method, note any) bool {
 	if conn == nil {
 		return false
 	}
 	err := workerwire.Send(conn, method, note)
 	switch {
 	case err == nil:
-	case !errors.Is(err, tether.ErrBusy):
+	case !errors.Is(err, workerconn.ErrBusy):
 		conn.Close(err)
 	default:
 		as.sendLater()

@@ -3,13 +3,13 @@ package goworker
 import (
 	"time"
 
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
 // claim tells the node of the main connection which attempts have no connection. Call [attempts.attach] after the
 // next offer.
-func (as *attempts) claim(conn *tether.Conn, method tether.Method) error {
+func (as *attempts) claim(conn *workerconn.Conn, method workerconn.Method) error {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	var all []workerwire.Claim
@@ -33,7 +33,7 @@ func (as *attempts) claim(conn *tether.Conn, method tether.Method) error {
 }
 
 // attach makes the attempts without a connection report on the main one. What they sent on their last one may be lost.
-func (as *attempts) attach(main *tether.Conn) {
+func (as *attempts) attach(main *workerconn.Conn) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	// All progress at once may be what has ended the last connection. Then most of it waits for its next heartbeat.
@@ -52,7 +52,7 @@ func (as *attempts) attach(main *tether.Conn) {
 }
 
 // detach takes the attempts off a connection that has ended.
-func (as *attempts) detach(conn *tether.Conn) {
+func (as *attempts) detach(conn *workerconn.Conn) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.main == conn {

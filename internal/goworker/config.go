@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/parse"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 const (
@@ -41,7 +41,7 @@ type Config struct {
 	Spans func(history.Span)
 	Log   *slog.Logger
 	// Connect calls serve with one stream after the other, until ctx is done or there is no hope.
-	Connect func(ctx context.Context, serve func(tether.Stream) error) error
+	Connect func(ctx context.Context, serve func(workerconn.Stream) error) error
 	// Messages replaces [history.Inputs].Messages, so that a test can run several releases in one process.
 	Messages map[string]string
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -94,8 +94,8 @@ func (in *inputs) remove(key taskKey) history.Payload {
 }
 
 // answerInput sends a note that must not get lost while its connection lasts.
-func answerInput(conn *tether.Conn, note workerwire.Input) {
-	if err := workerwire.Send(conn, workerwire.NoteInput, note); errors.Is(err, tether.ErrBusy) {
+func answerInput(conn *workerconn.Conn, note workerwire.Input) {
+	if err := workerwire.Send(conn, workerwire.NoteInput, note); errors.Is(err, workerconn.ErrBusy) {
 		time.AfterFunc(busyPause, func() { answerInput(conn, note) })
 	} else if err != nil {
 		conn.Close(err)

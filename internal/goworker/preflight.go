@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/internal/private"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -51,7 +51,7 @@ func (w *Worker) unfit() error {
 }
 
 // withPreflight adds the calls of preflight.
-func (w *Worker) withPreflight(h tether.Handlers) tether.Handlers {
+func (w *Worker) withPreflight(h workerconn.Handlers) workerconn.Handlers {
 	h.Calls[workerwire.CallReplay] = workerwire.Answer(w.replay)
 	h.Calls[workerwire.CallStates] = workerwire.Answer(w.decodeStates)
 	h.Calls[workerwire.CallVerdicts] = workerwire.Answer(w.takeVerdicts)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -16,8 +16,8 @@ type side struct {
 }
 
 // Sides returns what the worker's client needs to open side connections.
-func (w *Worker) Sides() tether.Sides {
-	return tether.Sides{Wanted: w.wantsSides, Changed: w.newMain, Serve: w.serveSide}
+func (w *Worker) Sides() workerconn.Sides {
+	return workerconn.Sides{Wanted: w.wantsSides, Changed: w.newMain, Serve: w.serveSide}
 }
 
 func (w *Worker) wantsSides() (mainAddress string, wanted bool) {
@@ -28,8 +28,8 @@ func (w *Worker) wantsSides() (mainAddress string, wanted bool) {
 }
 
 // serveSide works for one more node, until the stream ends.
-func (w *Worker) serveSide(ctx context.Context, stream tether.Stream) error {
-	conn := tether.New(ctx, stream)
+func (w *Worker) serveSide(ctx context.Context, stream workerconn.Stream) error {
+	conn := workerconn.New(ctx, stream)
 	defer w.endSide(conn)
 	if err := w.beginSide(conn); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (w *Worker) serveSide(ctx context.Context, stream tether.Stream) error {
 	return err
 }
 
-func (w *Worker) beginSide(conn *tether.Conn) error {
+func (w *Worker) beginSide(conn *workerconn.Conn) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sides[conn] = new(side)
@@ -69,7 +69,7 @@ func (w *Worker) beginSide(conn *tether.Conn) error {
 }
 
 // endSide gives the attempts and the slots of a side connection to the main one, or else to the next.
-func (w *Worker) endSide(conn *tether.Conn) {
+func (w *Worker) endSide(conn *workerconn.Conn) {
 	w.claiming.Lock()
 	defer w.claiming.Unlock()
 	w.attempts.detach(conn)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -28,7 +28,7 @@ func newSpanTaker(cfg Config) *spanTaker {
 }
 
 // add adds the call for spans to others.
-func (t *spanTaker) add(calls map[tether.Method]func(context.Context, []byte) ([]byte, error)) map[tether.Method]func(context.Context, []byte) ([]byte, error) {
+func (t *spanTaker) add(calls map[workerconn.Method]func(context.Context, []byte) ([]byte, error)) map[workerconn.Method]func(context.Context, []byte) ([]byte, error) {
 	calls[workerwire.CallSpans] = t.take
 	return calls
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/memory"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
 // welcomes is what a worker knows of the nodes that have taken it.
 type welcomes struct {
-	last  *tether.Conn // on which the last one came
+	last  *workerconn.Conn // on which the last one came
 	by    workerwire.Welcome
 	count uint64
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // slowStep is how long a step keeps its place. Go cannot stop code that hangs, and it must not hold up others.
@@ -32,17 +32,17 @@ func newStepHost(o steps.Orchestrators, e steps.Entities, limits [history.WorkKi
 }
 
 // calls returns the handlers for a connection. Only the main one counts cuts: what ends another one comes there next.
-func (h *stepHost) calls(conn *tether.Conn, isMain bool) map[tether.Method]func(context.Context, []byte) ([]byte, error) {
+func (h *stepHost) calls(conn *workerconn.Conn, isMain bool) map[workerconn.Method]func(context.Context, []byte) ([]byte, error) {
 	all, serve := make(calls), steps.Seal(func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		return h.serve(ctx, conn, isMain, method, body)
 	})
 	for _, method := range steps.Methods() {
-		all[tether.Method(method)] = func(ctx context.Context, body []byte) ([]byte, error) { return serve(ctx, method, body) }
+		all[workerconn.Method(method)] = func(ctx context.Context, body []byte) ([]byte, error) { return serve(ctx, method, body) }
 	}
 	return all
 }
 
-func (h *stepHost) serve(ctx context.Context, conn *tether.Conn, isMain bool, method string, body []byte) (answer []byte, _ error) {
+func (h *stepHost) serve(ctx context.Context, conn *workerconn.Conn, isMain bool, method string, body []byte) (answer []byte, _ error) {
 	if !steps.IsStep(method) {
 		return h.Serve(ctx, method, body)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -29,7 +29,7 @@ func (w *Worker) work(ctx context.Context) (err error) {
 	hopeless := make(chan struct{})
 	go func() {
 		defer close(hopeless)
-		if err = w.cfg.Connect(life, func(s tether.Stream) error { return w.serve(life, s) }); life.Err() != nil {
+		if err = w.cfg.Connect(life, func(s workerconn.Stream) error { return w.serve(life, s) }); life.Err() != nil {
 			err = nil
 		}
 	}()
@@ -90,7 +90,7 @@ func (w *Worker) takeDone([]byte) error {
 	return nil
 }
 
-type calls = map[tether.Method]func(context.Context, []byte) ([]byte, error)
+type calls = map[workerconn.Method]func(context.Context, []byte) ([]byte, error)
 
 // withFlush adds [workerwire.CallFlush]. It has nothing to do: a connection handles a call after all earlier notes.
 func withFlush(all calls) calls {

@@ -5,21 +5,21 @@ import (
 
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/streambuf"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
 // sentBatch is a batch on its way.
 type sentBatch struct {
 	streambuf.Batch
-	conn *tether.Conn
+	conn *workerconn.Conn
 }
 
 // sendWrites sends items of streams, each on the connection of its attempt.
 func (as *attempts) sendWrites(batches []streambuf.Batch) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
-	byConn := make(map[*tether.Conn][]streambuf.Batch)
+	byConn := make(map[*workerconn.Conn][]streambuf.Batch)
 	for _, b := range slices.DeleteFunc(batches, as.putOff) {
 		conn := as.main
 		if a := as.byID[b.Attempt]; a != nil {
@@ -33,7 +33,7 @@ func (as *attempts) sendWrites(batches []streambuf.Batch) {
 }
 
 // sendWritesOn is called with mu held.
-func (as *attempts) sendWritesOn(conn *tether.Conn, batches []streambuf.Batch) {
+func (as *attempts) sendWritesOn(conn *workerconn.Conn, batches []streambuf.Batch) {
 	all := make([]contract.Writes, len(batches))
 	for i, b := range batches {
 		all[i] = b.Writes
@@ -82,7 +82,7 @@ func (as *attempts) written(all []workerwire.WriteVerdict) error {
 }
 
 // writeAgain gives up on the verdicts of a connection that has ended. Call with mu held.
-func (as *attempts) writeAgain(conn *tether.Conn) {
+func (as *attempts) writeAgain(conn *workerconn.Conn) {
 	for id, b := range as.writing {
 		if b.conn == conn {
 			b.Settle(contract.WriteAgain)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/layout"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -33,9 +33,9 @@ type Worker struct {
 
 	mu    sync.Mutex // guards the fields below
 	offer workerwire.Offer
-	conn  *tether.Conn // the main connection; nil between two
-	done  bool         // it is stopping, and a node has said that it expects nothing more
-	sides map[*tether.Conn]*side
+	conn  *workerconn.Conn // the main connection; nil between two
+	done  bool             // it is stopping, and a node has said that it expects nothing more
+	sides map[*workerconn.Conn]*side
 
 	welcomes welcomes
 }
@@ -49,7 +49,7 @@ func New(cfg Config) *Worker {
 	inputs := newInputs(attemptBytes / inputsPart)
 	w := &Worker{
 		cfg: cfg, orchestrators: executor.NewOrchestrators(r, options), entities: executor.NewEntities(r, options),
-		spans: newSpanTaker(cfg), dev: dev, newMain: make(chan struct{}, 1), sides: make(map[*tether.Conn]*side),
+		spans: newSpanTaker(cfg), dev: dev, newMain: make(chan struct{}, 1), sides: make(map[*workerconn.Conn]*side),
 		offer: workerwire.Offer{
 			Name: cfg.Name, Limits: cfg.Limits, AttemptBytes: attemptBytes - int64(inputs.maxBytes), Movable: true,
 			About: history.GoWorker{Process: rand.Text(), Program: cfg.Program, Release: layout.Release, Labels: cfg.Labels, Versions: r.Versions(), Spans: cfg.Spans != nil, ActivityLimits: activityLimits(r)},
@@ -75,15 +75,15 @@ func (w *Worker) Run(ctx context.Context) error {
 }
 
 // serve works on the main connection, until the stream ends.
-func (w *Worker) serve(ctx context.Context, stream tether.Stream) error {
-	conn := tether.New(ctx, stream)
+func (w *Worker) serve(ctx context.Context, stream workerconn.Stream) error {
+	conn := workerconn.New(ctx, stream)
 	if err := w.beginMain(conn); err != nil {
 		return err
 	}
 	defer w.dropReplays()
 	defer func() {
-		s, ok := stream.(tether.Explained)
-		w.cuts.disconnected(ctx.Err() != nil || errors.Is(conn.Reason(), tether.ErrStalled) || ok && s.EndedByNode())
+		s, ok := stream.(workerconn.Explained)
+		w.cuts.disconnected(ctx.Err() != nil || errors.Is(conn.Reason(), workerconn.ErrStalled) || ok && s.EndedByNode())
 	}()
 	defer w.endMain(conn)
 	h := w.handlers(conn, true)
@@ -94,12 +94,12 @@ func (w *Worker) serve(ctx context.Context, stream tether.Stream) error {
 }
 
 // handlers returns those that all connections have.
-func (w *Worker) handlers(conn *tether.Conn, isMain bool) tether.Handlers {
+func (w *Worker) handlers(conn *workerconn.Conn, isMain bool) workerconn.Handlers {
 	calls := withFlush(w.spans.add(w.steps.calls(conn, isMain)))
 	calls[executor.MethodCodecWait] = w.attempts.code.CodecWait
-	return tether.Handlers{
+	return workerconn.Handlers{
 		Calls: calls,
-		Notes: map[tether.Method]func([]byte) error{
+		Notes: map[workerconn.Method]func([]byte) error{
 			workerwire.NoteRun:     workerwire.Handle(func(task contract.ActivityTask) error { return w.attempts.run(conn, task) }),
 			workerwire.NoteCancel:  workerwire.Handle(w.attempts.cancel),
 			workerwire.NoteForget:  workerwire.Handle(w.attempts.forget),
@@ -109,7 +109,7 @@ func (w *Worker) handlers(conn *tether.Conn, isMain bool) tether.Handlers {
 }
 
 // beginMain sends the first notes of a main connection.
-func (w *Worker) beginMain(conn *tether.Conn) error {
+func (w *Worker) beginMain(conn *workerconn.Conn) error {
 	w.claiming.Lock()
 	defer w.claiming.Unlock()
 	if err := w.attempts.claim(conn, workerwire.NoteClaim); err != nil {
@@ -120,7 +120,7 @@ func (w *Worker) beginMain(conn *tether.Conn) error {
 	return nil
 }
 
-func (w *Worker) endMain(conn *tether.Conn) {
+func (w *Worker) endMain(conn *workerconn.Conn) {
 	w.claiming.Lock()
 	defer w.claiming.Unlock()
 	w.attempts.detach(conn)
@@ -139,7 +139,7 @@ func (w *Worker) changeOffer(change func(*workerwire.Offer)) {
 	defer w.mu.Unlock()
 	change(&w.offer)
 	w.offer.About.Revision++
-	send := func(conn *tether.Conn) {
+	send := func(conn *workerconn.Conn) {
 		if err := workerwire.Send(conn, workerwire.NoteOffer, w.offer); err != nil {
 			conn.Close(err)
 		}

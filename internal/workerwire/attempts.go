@@ -5,29 +5,29 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // The notes of a node about attempts of activities.
 const (
 	// NoteRun has a [contract.ActivityTask]. The worker has room for it: the node does the counting.
-	NoteRun = tether.Method("attempt/run")
+	NoteRun = workerconn.Method("attempt/run")
 	// NoteCancel has a [Cancel]. The worker still sends the result.
-	NoteCancel = tether.Method("attempt/cancel")
+	NoteCancel = workerconn.Method("attempt/cancel")
 	// NoteForget has a list of [contract.AttemptID], whose results are recorded or not wanted.
-	NoteForget = tether.Method("attempt/forget")
+	NoteForget = workerconn.Method("attempt/forget")
 )
 
 // The notes of a worker about attempts of activities.
 const (
 	// NoteBeat has a [contract.Heartbeat].
-	NoteBeat = tether.Method("attempt/beat")
+	NoteBeat = workerconn.Method("attempt/beat")
 	// NoteEnded has an [Ended]. The worker repeats it on each connection, until it gets a [NoteForget].
-	NoteEnded = tether.Method("attempt/ended")
+	NoteEnded = workerconn.Method("attempt/ended")
 	// NoteReturned has the [contract.AttemptID] of a function that ran on, and has returned now.
-	NoteReturned = tether.Method("attempt/returned")
+	NoteReturned = workerconn.Method("attempt/returned")
 	// NoteInput has an [Input]. It answers a [NoteRun] that names its input.
-	NoteInput = tether.Method("attempt/input")
+	NoteInput = workerconn.Method("attempt/input")
 )
 
 // Input says whether the worker has the input of an attempt. If not, it has not taken the attempt, and gets it again.

@@ -8,17 +8,17 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 const (
 	// NoteClaim has a list of [Claim]. A worker that has attempts sends it once on each connection, before its offer.
 	// For each attempt, the node goes on as if it had sent it, or it sends a [NoteCancel].
-	NoteClaim = tether.Method("attempt/claim")
+	NoteClaim = workerconn.Method("attempt/claim")
 	// NoteDone has no body. It tells a worker that is stopping that its node waits for nothing more from it.
-	NoteDone = tether.Method("done")
+	NoteDone = workerconn.Method("done")
 	// CallFlush has no body and no answer. When it returns, the worker has all earlier notes.
-	CallFlush = tether.Method("flush")
+	CallFlush = workerconn.Method("flush")
 )
 
 // How long a worker has to claim its attempts on a new connection. After that, they are lost.

@@ -5,14 +5,14 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/quickpack"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 const (
 	// NoteOffer has an [Offer]. It is the first note of a worker, which sends it again after each change.
-	NoteOffer = tether.Method("offer")
+	NoteOffer = workerconn.Method("offer")
 	// NoteWelcome has a [Welcome]. It is the node's first note, and answers the first offer.
-	NoteWelcome = tether.Method("welcome")
+	NoteWelcome = workerconn.Method("welcome")
 )
 
 // Offer says what a worker is, and what it runs.
@@ -24,7 +24,7 @@ type Offer struct {
 	Limits [history.WorkKinds]int
 	// AttemptBytes is its memory for the inputs and results of activities.
 	AttemptBytes int64
-	// Movable is always set. Without it, a node of release 0.6 would send the worker no [tether.Moved].
+	// Movable is always set. Without it, a node of release 0.6 would send the worker no [workerconn.Moved].
 	Movable bool
 }
 
@@ -46,7 +46,7 @@ type Welcome struct {
 }
 
 // Send sends a note.
-func Send(c *tether.Conn, method tether.Method, note any) error {
+func Send(c *workerconn.Conn, method workerconn.Method, note any) error {
 	body, err := quickpack.Marshal(note)
 	if err != nil {
 		return fmt.Errorf("encode the note %q: %w", method, err)

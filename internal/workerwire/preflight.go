@@ -2,17 +2,17 @@ package workerwire
 
 import (
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // The node checks the names that a worker withholds: it sends the histories and states of the worker's task hub.
 const (
 	// CallReplay has a [Replay], and is answered with a [Misfit].
-	CallReplay = tether.Method("preflight/replay")
+	CallReplay = workerconn.Method("preflight/replay")
 	// CallStates has a [States], and is answered with a [Misfit] for each state. The list ends with one that is stuck.
-	CallStates = tether.Method("preflight/states")
+	CallStates = workerconn.Method("preflight/states")
 	// CallVerdicts has a [Verdict] for some names, in a map. The worker changes its offer before it answers.
-	CallVerdicts = tether.Method("preflight/verdicts")
+	CallVerdicts = workerconn.Method("preflight/verdicts")
 )
 
 // ReplaySlots is how many histories a worker replays at a time.

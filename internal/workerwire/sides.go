@@ -1,6 +1,6 @@
 package workerwire
 
-import "github.com/reprise-run/reprise/internal/tether"
+import "github.com/reprise-run/reprise/internal/workerconn"
 
 // A worker has one main connection, by which the cluster knows it. It may have a side connection to each other node,
 // so that the steps of that node's leaders pass through no second one.
@@ -13,11 +13,11 @@ import "github.com/reprise-run/reprise/internal/tether"
 // together keep the worker's limit.
 const (
 	// NoteSide has no body.
-	NoteSide = tether.Method("side")
+	NoteSide = workerconn.Method("side")
 	// NoteLent has a [Lent]. The slots come back with the first offer that does not list the connection.
-	NoteLent = tether.Method("side/lent")
+	NoteLent = workerconn.Method("side/lent")
 	// NoteClaimMore is a [NoteClaim] on the main connection, for the attempts of a side connection that has ended.
-	NoteClaimMore = tether.Method("attempt/claim-more")
+	NoteClaimMore = workerconn.Method("attempt/claim-more")
 )
 
 // Lent says that the main connection has given up slots, which the worker may offer on a side connection.

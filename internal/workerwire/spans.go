@@ -1,6 +1,6 @@
 package workerwire
 
-import "github.com/reprise-run/reprise/internal/tether"
+import "github.com/reprise-run/reprise/internal/workerconn"
 
 // CallSpans has a list of history.Span, and an empty answer. It is only for workers that ask for spans in their offer.
-const CallSpans = tether.Method("spans")
+const CallSpans = workerconn.Method("spans")

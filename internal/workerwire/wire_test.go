@@ -6,14 +6,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/testing/wiretest"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // Each message stands under the name of its method, so neither that nor a field can change unseen.
 func TestWireNames(t *testing.T) {
 	const noBody = ""
 	forms := make(map[string]any)
-	for method, form := range map[tether.Method]any{
+	for method, form := range map[workerconn.Method]any{
 		NoteOffer: Offer{}, NoteWelcome: Welcome{},
 
 		NoteRun: contract.ActivityTask{}, NoteCancel: Cancel{}, NoteForget: []contract.AttemptID{},

@@ -12,12 +12,12 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // ConnectGoWorker is not for users. It serves a worker of package worker until that is gone, and returns the reason.
-func (h *Hosts) ConnectGoWorker(ctx context.Context, from workers.Caller, stream tether.Stream) error {
+func (h *Hosts) ConnectGoWorker(ctx context.Context, from workers.Caller, stream workerconn.Stream) error {
 	if h.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", rpc.ErrUnavailable, rpc.ErrNotReady)
 	}
@@ -50,7 +50,7 @@ func (h *Hosts) connectGoCode() {
 	c.TookChild, c.Nearness, c.HasSide = h.Calls.CheckChild, h.Nearness, h.Gateway.HasSide
 	c.NewFields = h.Calls.NewFields
 	c.CallWorker = func(ctx context.Context, w *history.Worker, method string, body []byte) ([]byte, error) {
-		return h.Gateway.Call(ctx, w, tether.Method(method), body)
+		return h.Gateway.Call(ctx, w, workerconn.Method(method), body)
 	}
 }
 

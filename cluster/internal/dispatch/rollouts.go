@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -27,7 +27,7 @@ func (h *Hosts) newRolloutParts() {
 		Index: h.GoIndex, Warden: h.code.Warden, Log: h.log,
 		Source:  h.cfg.Histories,
 		Workers: func() []history.Worker { return h.Gateway.Workers() },
-		Call: func(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error) {
+		Call: func(ctx context.Context, w *history.Worker, method workerconn.Method, body []byte) ([]byte, error) {
 			return h.Gateway.Call(ctx, w, method, body)
 		},
 	})

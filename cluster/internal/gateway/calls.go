@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -24,7 +24,7 @@ var errNotRead = fmt.Errorf("%w: the node has no memory for a large message of t
 // passedCall asks a node to call one of its workers.
 type passedCall struct {
 	Worker string
-	Method tether.Method
+	Method workerconn.Method
 	Body   []byte
 }
 
@@ -41,7 +41,7 @@ func (g *Gateway) Serve() {
 
 // Call calls a Go worker of any node. The error is a [peer.ErrUnreachable] if the worker or its node is gone, and a
 // [leader.ErrOverloaded] if too much waits to be sent to the worker, or if it has left before an episode was sent.
-func (g *Gateway) Call(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error) {
+func (g *Gateway) Call(ctx context.Context, w *history.Worker, method workerconn.Method, body []byte) ([]byte, error) {
 	call := passedCall{w.ID, method, body}
 	if w.Node == string(g.cfg.Self) {
 		return g.callHere(ctx, call)
@@ -63,17 +63,17 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 		return nil, fmt.Errorf("%w: the worker has left its node", leader.ErrOverloaded)
 	}
 	if l == nil {
-		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, tether.ErrLost)
+		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, workerconn.ErrLost)
 	}
 	defer g.endCall(l)
 	defer g.endStep(l, &call)
 	answer, err := l.call(ctx, call.Method, call.Body)
 	switch {
-	case errors.Is(err, tether.ErrLost) && g.died(l):
+	case errors.Is(err, workerconn.ErrLost) && g.died(l):
 		return nil, diedError{}
-	case errors.Is(err, tether.ErrLost):
+	case errors.Is(err, workerconn.ErrLost):
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, err)
-	case errors.Is(err, tether.ErrBusy):
+	case errors.Is(err, workerconn.ErrBusy):
 		return nil, fmt.Errorf("%w: %w", leader.ErrOverloaded, err)
 	}
 	return answer, err
@@ -81,7 +81,7 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 
 // call calls the worker. While the node does not read it, the node answers pings in its place. Otherwise leaders would
 // give up the steps that it has done, and repeat their local activities elsewhere.
-func (l *link) call(ctx context.Context, method tether.Method, body []byte) ([]byte, error) {
+func (l *link) call(ctx context.Context, method workerconn.Method, body []byte) ([]byte, error) {
 	hearing, deafFor := l.conn.Hearing()
 	if deafFor > deafPatience && steps.IsStep(string(method)) {
 		return nil, errNotRead

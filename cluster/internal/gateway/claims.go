@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -192,7 +192,7 @@ func (g *Gateway) isSuperseded(identity *history.Worker) bool {
 // It returns the function that waits for that, and then ends them. Call with mu held.
 func (g *Gateway) beginGrace(l *link, reason error) (wait func()) {
 	byNode := g.cfg.Closed() || errors.Is(reason, rpc.ErrUnavailable) || errors.Is(reason, access.ErrRevoked)
-	closed := !byNode && !errors.Is(reason, tether.ErrSilent)
+	closed := !byNode && !errors.Is(reason, workerconn.ErrSilent)
 	ctx, end := context.WithCancel(g.cfg.Ctx)
 	if g.inGrace[l] = end; errors.Is(reason, errSuperseded) || g.isSuperseded(l.identity()) {
 		end()

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -16,7 +16,7 @@ type diedError struct{}
 func (diedError) Error() string { return rpc.ErrWorkerDied.Error() }
 func (diedError) WorkerDied()   {}
 func (diedError) Unwrap() []error {
-	return []error{rpc.ErrWorkerDied, peer.ErrUnreachable, tether.ErrLost}
+	return []error{rpc.ErrWorkerDied, peer.ErrUnreachable, workerconn.ErrLost}
 }
 
 // withDeath restores the [diedError] of another node.

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -57,7 +57,7 @@ type Config struct {
 type Gateway struct {
 	cfg       Config
 	bounds    bounds
-	memory    tether.Room
+	memory    workerconn.Room
 	admitting sync.Mutex // held from the first offer of a link until it is listed; it comes before the runner's mutex
 
 	mu        sync.Mutex       // guards the fields below, and what changes in links
@@ -71,7 +71,7 @@ type Gateway struct {
 
 // link is one connection of a worker.
 type link struct {
-	conn    *tether.Conn
+	conn    *workerconn.Conn
 	worker  history.Worker           // replaced as a whole, because copies share its slices
 	steps   map[*passedCall]struct{} // that it runs
 	leases  map[leader.AttemptID]*Lease
@@ -90,20 +90,20 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 // New returns a gateway without workers.
 func New(cfg Config) *Gateway {
 	return &Gateway{
-		cfg: cfg, memory: tether.Room{Sending: cfg.Memory.ToWorkers, Receiving: cfg.Memory.FromWorkers},
+		cfg: cfg, memory: workerconn.Room{Sending: cfg.Memory.ToWorkers, Receiving: cfg.Memory.FromWorkers},
 		links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]unseen),
 	}
 }
 
 // Connect serves a worker of a task hub until ctx is done or the stream ends, and returns the reason.
-func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string, stream tether.Stream) error {
+func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string, stream workerconn.Stream) error {
 	seat, err := g.bounds.admit(ctx, hub)
 	if err != nil {
 		return err
 	}
 	defer seat.leave()
 	l := &link{
-		conn:   tether.New(ctx, stream),
+		conn:   workerconn.New(ctx, stream),
 		worker: history.Worker{ID: rand.Text()[:12], Agent: shown(agent), Node: string(g.cfg.Self), Hub: hub, Connected: time.Now()},
 	}
 	l.conn.Share(&g.memory, func() {
@@ -116,7 +116,7 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 	defer context.AfterFunc(g.cfg.Ctx, func() { l.conn.Close(errStopping) })()
 	defer g.expectOffer(l)()
 	defer g.outlastToken(ctx, l)()
-	reason := l.conn.Run(tether.Handlers{Notes: map[tether.Method]func([]byte) error{
+	reason := l.conn.Run(workerconn.Handlers{Notes: map[workerconn.Method]func([]byte) error{
 		workerwire.NoteOffer:     seat.offers(func(o workerwire.Offer) error { return g.takeOffer(l, o) }),
 		workerwire.NoteClaim:     seat.claims(l.takeClaims),
 		workerwire.NoteSide:      func([]byte) error { return g.takeSide(l) },

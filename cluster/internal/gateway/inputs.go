@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/quickpack"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -78,7 +78,7 @@ func (l *link) resend() {
 		le.holdTask(nil)
 		err := l.queueRun(*task)
 		if err != nil {
-			if le.holdTask(task); !errors.Is(err, tether.ErrBusy) {
+			if le.holdTask(task); !errors.Is(err, workerconn.ErrBusy) {
 				l.conn.Close(err)
 			}
 			return

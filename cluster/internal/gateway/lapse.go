@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // While an issuer is down, tokens expire, and workers get no new ones. Such a worker keeps its stream for the work that
@@ -69,6 +69,6 @@ func (g *Gateway) setLapsed(l *link, lapsed bool) (busy bool) {
 }
 
 // needsToken reports whether a call may bring a worker work or users' data.
-func needsToken(method tether.Method) bool {
+func needsToken(method workerconn.Method) bool {
 	return method != steps.MethodPing && method != steps.MethodForget
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -90,7 +90,7 @@ func (le *Lease) cancel(reason string, awaited bool) {
 }
 
 // tell sends a note that must not get lost. If there is no room for it, the connection ends.
-func (l *link) tell(method tether.Method, note any) {
+func (l *link) tell(method workerconn.Method, note any) {
 	if err := workerwire.Send(l.conn, method, note); err != nil {
 		l.conn.Close(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -17,8 +17,8 @@ import (
 // leaseWorker is the far end of a link, with 8 slots and 1 MiB for the activities "a" and "b".
 type leaseWorker struct {
 	t     *testing.T
-	conn  *tether.Conn
-	heard []tether.Method
+	conn  *workerconn.Conn
+	heard []workerconn.Method
 	ended chan error // why the gateway has ended the link
 }
 
@@ -32,15 +32,15 @@ func leaseGateway(t *testing.T) *Gateway {
 }
 
 func connectLeaseWorker(t *testing.T, g *Gateway, hub history.TaskHub, name string) *leaseWorker {
-	here, there := tether.Pipe(t.Context())
-	w := &leaseWorker{t: t, conn: tether.New(t.Context(), here), ended: make(chan error, 1)}
-	notes := map[tether.Method]func([]byte) error{workerwire.NoteWelcome: func([]byte) error { return nil }}
-	for _, method := range []tether.Method{workerwire.NoteRun, workerwire.NoteCancel, workerwire.NoteForget, workerwire.NoteWritten, workerwire.NoteMayWrite} {
+	here, there := workerconn.Pipe(t.Context())
+	w := &leaseWorker{t: t, conn: workerconn.New(t.Context(), here), ended: make(chan error, 1)}
+	notes := map[workerconn.Method]func([]byte) error{workerwire.NoteWelcome: func([]byte) error { return nil }}
+	for _, method := range []workerconn.Method{workerwire.NoteRun, workerwire.NoteCancel, workerwire.NoteForget, workerwire.NoteWritten, workerwire.NoteMayWrite} {
 		notes[method] = func([]byte) error { w.heard = append(w.heard, method); return nil }
 	}
 	go func() { w.ended <- g.Connect(t.Context(), hub, "", there) }()
 	flush := func(context.Context, []byte) ([]byte, error) { return nil, nil }
-	go w.conn.Run(tether.Handlers{Notes: notes, Calls: map[tether.Method]func(context.Context, []byte) ([]byte, error){workerwire.CallFlush: flush}})
+	go w.conn.Run(workerconn.Handlers{Notes: notes, Calls: map[workerconn.Method]func(context.Context, []byte) ([]byte, error){workerwire.CallFlush: flush}})
 	w.say(workerwire.NoteOffer, offerOf(name, "0.6"))
 	return w
 }
@@ -51,7 +51,7 @@ func offerOf(name, release string) workerwire.Offer {
 	return o
 }
 
-func (w *leaseWorker) say(method tether.Method, note any) {
+func (w *leaseWorker) say(method workerconn.Method, note any) {
 	if err := workerwire.Send(w.conn, method, note); err != nil {
 		w.t.Fatal(err)
 	}
@@ -81,11 +81,11 @@ func TestOnlyTheWorkerOfAnAttemptCounts(t *testing.T) {
 		if want := []string{"2", "2 by owner"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if !slices.Equal(late.heard, []tether.Method{workerwire.NoteCancel, workerwire.NoteForget}) || len(owner.heard) != 1 {
+		if !slices.Equal(late.heard, []workerconn.Method{workerwire.NoteCancel, workerwire.NoteForget}) || len(owner.heard) != 1 {
 			t.Errorf("before the record, the owner heard %v, and the other one %v", owner.heard, late.heard)
 		}
 		g.Forget([]*Lease{lease})
-		if synctest.Wait(); !slices.Equal(owner.heard, []tether.Method{workerwire.NoteRun, workerwire.NoteForget}) {
+		if synctest.Wait(); !slices.Equal(owner.heard, []workerconn.Method{workerwire.NoteRun, workerwire.NoteForget}) {
 			t.Errorf("the owner heard %v", owner.heard)
 		}
 

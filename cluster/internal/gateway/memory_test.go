@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -27,8 +27,8 @@ func smallGateway(t *testing.T) (*Gateway, memory.Budget) {
 }
 
 // connectDeafWorker connects a worker with many slots, and returns its end of the stream, which nobody reads.
-func connectDeafWorker(t *testing.T, g *Gateway, name string) tether.Stream {
-	here, there := tether.Pipe(t.Context())
+func connectDeafWorker(t *testing.T, g *Gateway, name string) workerconn.Stream {
+	here, there := workerconn.Pipe(t.Context())
 	go g.Connect(t.Context(), "h", "", there)
 	o := workerwire.Offer{Name: name, About: history.GoWorker{Process: name, Code: "1"}, AttemptBytes: 1 << 30}
 	o.Names[history.ActivityWork], o.Limits[history.ActivityWork] = []string{"a"}, 1000
@@ -46,7 +46,7 @@ func TestAttemptsGoAroundWorkersThatDoNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const bytes = 16 << 10
 		g, budget := smallGateway(t)
-		var deaf []tether.Stream
+		var deaf []workerconn.Stream
 		for i := range 10 {
 			deaf = append(deaf, connectDeafWorker(t, g, fmt.Sprint(i)))
 		}
@@ -113,7 +113,7 @@ func TestAWorkerThatIsNotReadIsNotTakenForSilent(t *testing.T) {
 		stream := connectDeafWorker(t, g, "w") // so it answers no ping itself
 		worker, answers := &g.Workers()[0], make(chan error, 2)
 		call := steps.Open(func(ctx context.Context, method string, body []byte) ([]byte, error) {
-			return g.Call(ctx, worker, tether.Method(method), body)
+			return g.Call(ctx, worker, workerconn.Method(method), body)
 		})
 		ping := func() { answers <- steps.Ping(t.Context(), call) }
 		go ping()
@@ -149,11 +149,11 @@ func TestAWorkerComesBackWithoutWaitingForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, budget := smallGateway(t)
 		budget.FromWorkers.Add(budget.FromWorkers.Size())
-		here, there := tether.Pipe(t.Context())
+		here, there := workerconn.Pipe(t.Context())
 		go g.Connect(t.Context(), "h", "", there)
-		w := &leaseWorker{t: t, conn: tether.New(t.Context(), here)}
+		w := &leaseWorker{t: t, conn: workerconn.New(t.Context(), here)}
 		ignore := func([]byte) error { return nil }
-		go w.conn.Run(tether.Handlers{Notes: map[tether.Method]func([]byte) error{workerwire.NoteWelcome: ignore, workerwire.NoteCancel: ignore}})
+		go w.conn.Run(workerconn.Handlers{Notes: map[workerconn.Method]func([]byte) error{workerwire.NoteWelcome: ignore, workerwire.NoteCancel: ignore}})
 		claims := make([]workerwire.Claim, 3000)
 		for i := range claims {
 			claims[i].Attempt = leader.AttemptID{Hub: "h", Instance: history.InstanceID(strings.Repeat("i", 100)), TaskID: int32(i)}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/rpc"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -22,7 +22,7 @@ func (g *Gateway) Move(ctx context.Context, worker, address string) {
 	err := g.settle(ctx, l)
 	g.mu.Lock()
 	if err == nil && l.calls == 0 {
-		l.conn.Close(tether.Moved{Reason: errMoved, To: address})
+		l.conn.Close(workerconn.Moved{Reason: errMoved, To: address})
 		g.mu.Unlock()
 		return
 	}

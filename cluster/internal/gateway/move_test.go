@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -43,7 +43,7 @@ func TestWorkerStaysIfAMoveWouldDisturbIt(t *testing.T) {
 					t.Fatalf("moved is %v", moved)
 				}
 				if c.moves {
-					if moved, _ := errors.AsType[tether.Moved](<-w.ended); moved.To != "n2:1" {
+					if moved, _ := errors.AsType[workerconn.Moved](<-w.ended); moved.To != "n2:1" {
 						t.Errorf("it was sent to %q", moved.To)
 					}
 				} else if _, refusal := g.Take(leaseTask(-1, "a", 0), hooks, "n1", nil); refusal != 0 {

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -18,9 +18,9 @@ func TestWorkerBefore06IsRefusedWithoutAFrame(t *testing.T) {
 	for _, release := range []string{"0.4", "0.5"} {
 		synctest.Test(t, func(t *testing.T) {
 			g := leaseGateway(t)
-			here, there := tether.Pipe(t.Context())
-			counted, conn := &countingStream{Stream: there}, tether.New(t.Context(), here)
-			go conn.Run(tether.Handlers{})
+			here, there := workerconn.Pipe(t.Context())
+			counted, conn := &countingStream{Stream: there}, workerconn.New(t.Context(), here)
+			go conn.Run(workerconn.Handlers{})
 			if err := workerwire.Send(conn, workerwire.NoteOffer, offerOf("w", release)); err != nil {
 				t.Fatal(err)
 			}
@@ -38,14 +38,14 @@ func TestWorkerBefore06IsRefusedWithoutAFrame(t *testing.T) {
 func TestWorkerOf06HearsThatItMayWriteToStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := connectLeaseWorker(t, leaseGateway(t), "h", "w")
-		if w.say(workerwire.NoteMayWrite, nil); !slices.Equal(w.heard, []tether.Method{workerwire.NoteMayWrite}) {
+		if w.say(workerwire.NoteMayWrite, nil); !slices.Equal(w.heard, []workerconn.Method{workerwire.NoteMayWrite}) {
 			t.Errorf("it has heard %v", w.heard)
 		}
 	})
 }
 
 type countingStream struct {
-	tether.Stream
+	workerconn.Stream
 	sent int
 }
 

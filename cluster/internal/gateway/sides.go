@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -87,8 +87,8 @@ func checkSides(o *workerwire.Offer) error {
 			return errors.New("a side connection of the worker has slots that the worker lacks, or too long a name")
 		}
 	}
-	if len(o.About.Sides) > tether.MaxSides {
-		return fmt.Errorf("the worker has %d side connections; at most %d are allowed", len(o.About.Sides), tether.MaxSides)
+	if len(o.About.Sides) > workerconn.MaxSides {
+		return fmt.Errorf("the worker has %d side connections; at most %d are allowed", len(o.About.Sides), workerconn.MaxSides)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -47,7 +47,7 @@ type debugger struct {
 func (d *debugger) wait() { time.Sleep(time.Until(time.Unix(0, d.until.Load()))) }
 
 type debuggedStream struct {
-	tether.Stream
+	workerconn.Stream
 	*debugger
 }
 
@@ -63,8 +63,8 @@ func (s debuggedStream) Recv() (*reprisev1.WorkFrames, error) {
 
 func (d *debugger) attach(c *goworker.Config) {
 	connect := c.Connect
-	c.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-		return connect(ctx, func(s tether.Stream) error { return serve(debuggedStream{s, d}) })
+	c.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+		return connect(ctx, func(s workerconn.Stream) error { return serve(debuggedStream{s, d}) })
 	}
 }
 

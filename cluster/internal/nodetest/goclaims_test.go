@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -290,7 +290,7 @@ func TestClaimedAttemptsCountTowardsLimits(t *testing.T) {
 
 // abandoned is the worker's end of a stream. It fails when gone is done, but the node does not notice.
 type abandoned struct {
-	tether.Stream
+	workerconn.Stream
 	gone context.Context
 }
 
@@ -317,8 +317,8 @@ func TestGoWorkerLeavesAHalfOpenStream(t *testing.T) {
 			oldEnded := make(chan error, 1)
 			g := c.join("w1", "c", 64, func(cfg *goworker.Config) {
 				connect, node := cfg.Connect, c.nodes["c"]
-				cfg.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-					here, there := tether.Pipe(t.Context())
+				cfg.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+					here, there := workerconn.Pipe(t.Context())
 					go func() { oldEnded <- node.ConnectGoWorker(ctx, workers.Caller{Hub: history.DefaultTaskHub}, there) }()
 					t.Log(serve(abandoned{here, gone}))
 					return connect(ctx, serve)
@@ -336,11 +336,11 @@ func TestGoWorkerLeavesAHalfOpenStream(t *testing.T) {
 }
 
 // claimAs sends claims and then their results by hand. It returns the notes that it gets, and why the stream ended.
-func claimAs(ctx context.Context, n *testNode, claims ...workerwire.Claim) (notes []tether.Method, err error) {
+func claimAs(ctx context.Context, n *testNode, claims ...workerwire.Claim) (notes []workerconn.Method, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 7*time.Second)
 	defer cancel()
-	here, there := tether.Pipe(ctx)
-	conn := tether.New(ctx, here)
+	here, there := workerconn.Pipe(ctx)
+	conn := workerconn.New(ctx, here)
 	offer := workerwire.Offer{Name: "odd", About: history.GoWorker{Process: "p", Code: "c", Revision: 1}}
 	offer.Names[history.ActivityWork] = []string{"heeds"}
 	if err := errors.Join(workerwire.Send(conn, workerwire.NoteClaim, claims), workerwire.Send(conn, workerwire.NoteOffer, offer)); err != nil {
@@ -348,7 +348,7 @@ func claimAs(ctx context.Context, n *testNode, claims ...workerwire.Claim) (note
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_ = conn.Run(tether.Handlers{Notes: map[tether.Method]func([]byte) error{ // the node's reason is the one of interest
+		_ = conn.Run(workerconn.Handlers{Notes: map[workerconn.Method]func([]byte) error{ // the node's reason is the one of interest
 			workerwire.NoteWelcome: func([]byte) error { return nil },
 			workerwire.NoteCancel: workerwire.Handle(func(c workerwire.Cancel) error {
 				notes = append(notes, workerwire.NoteCancel)
@@ -377,7 +377,7 @@ func TestFalseClaimsChangeNothing(t *testing.T) {
 		}
 		for _, id := range []leader.AttemptID{id, future, misplaced} {
 			notes, err := claimAs(t.Context(), n, workerwire.Claim{Attempt: id, Activity: "heeds"})
-			if !slices.Equal(notes, []tether.Method{workerwire.NoteCancel, workerwire.NoteForget}) {
+			if !slices.Equal(notes, []workerconn.Method{workerwire.NoteCancel, workerwire.NoteForget}) {
 				t.Errorf("the claim of %+v gets %v, and ends with: %v", id, notes, err)
 			}
 		}

@@ -17,13 +17,13 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // limitedStream ends as a proxy does that allows a request 1 MiB and 10 seconds.
 type limitedStream struct {
-	tether.Stream
+	workerconn.Stream
 	lifted *atomic.Bool
 	cut    func()
 	began  time.Time
@@ -86,8 +86,8 @@ func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) lead
 		node, made := w.nodes["n3"], make(chan struct{})
 		worker = w.goWorker("w1", "n3", r, func(cfg *goworker.Config) {
 			connect := cfg.Connect
-			cfg.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-				return connect(ctx, func(s tether.Stream) error {
+			cfg.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+				return connect(ctx, func(s workerconn.Stream) error {
 					return serve(&limitedStream{Stream: s, lifted: &lifted, began: time.Now(), cut: func() { <-made; worker.moveTo(node) }})
 				})
 			}

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -57,13 +57,13 @@ func (l *lag) set(d time.Duration) { l.nanos.Store(int64(d)) }
 
 func (l *lag) slowDown(cfg *goworker.Config) {
 	connect := cfg.Connect
-	cfg.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-		return connect(ctx, func(s tether.Stream) error { return serve(laggingStream{s, l}) })
+	cfg.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+		return connect(ctx, func(s workerconn.Stream) error { return serve(laggingStream{s, l}) })
 	}
 }
 
 type laggingStream struct {
-	tether.Stream
+	workerconn.Stream
 	*lag
 }
 
@@ -382,7 +382,7 @@ func TestEarlyEpisodesCountAsTurns(t *testing.T) {
 }
 
 // slowLink carries 100 MB a second to the worker.
-type slowLink struct{ tether.Stream }
+type slowLink struct{ workerconn.Stream }
 
 func (s slowLink) Recv() (*reprisev1.WorkFrames, error) {
 	m, err := s.Stream.Recv()
@@ -416,8 +416,8 @@ func TestDroppedInputsWaitForRoomOnTheConnection(t *testing.T) {
 		w.goWorker("w1", "a", r, func(cfg *goworker.Config) {
 			connect := cfg.Connect
 			cfg.Limits[history.ActivityWork] = 128
-			cfg.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-				return connect(ctx, func(s tether.Stream) error { connections.Add(1); return serve(slowLink{s}) })
+			cfg.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+				return connect(ctx, func(s workerconn.Stream) error { connections.Add(1); return serve(slowLink{s}) })
 			}
 		})
 		w.limitHub(history.HubLimits{ConcurrentActivities: 1})

@@ -17,14 +17,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/testing/dose"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // scriptedGoWorker is a Go worker that says whatever the test wants.
 type scriptedGoWorker struct {
-	*tether.Conn
+	*workerconn.Conn
 	ended chan error // why its node has ended the stream
 }
 
@@ -36,13 +36,13 @@ func scriptedOffer(orchestrators ...string) workerwire.Offer {
 }
 
 // scriptedGoWorker connects a worker that has not sent anything. answer gets each episode. more adds handlers.
-func (w *testCluster) scriptedGoWorker(node string, hub history.TaskHub, answer func(steps.Request) []byte, more ...func(*tether.Conn, tether.Handlers)) scriptedGoWorker {
+func (w *testCluster) scriptedGoWorker(node string, hub history.TaskHub, answer func(steps.Request) []byte, more ...func(*workerconn.Conn, workerconn.Handlers)) scriptedGoWorker {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	here, there := tether.Pipe(ctx)
-	s := scriptedGoWorker{tether.New(ctx, here), make(chan error, 1)}
-	h := tether.Handlers{
-		Calls: make(map[tether.Method]func(context.Context, []byte) ([]byte, error)),
-		Notes: map[tether.Method]func([]byte) error{workerwire.NoteWelcome: func([]byte) error { return nil }},
+	here, there := workerconn.Pipe(ctx)
+	s := scriptedGoWorker{workerconn.New(ctx, here), make(chan error, 1)}
+	h := workerconn.Handlers{
+		Calls: make(map[workerconn.Method]func(context.Context, []byte) ([]byte, error)),
+		Notes: map[workerconn.Method]func([]byte) error{workerwire.NoteWelcome: func([]byte) error { return nil }},
 	}
 	serve := steps.Seal(func(_ context.Context, method string, body []byte) ([]byte, error) {
 		var req steps.Request
@@ -54,7 +54,7 @@ func (w *testCluster) scriptedGoWorker(node string, hub history.TaskHub, answer 
 		return answer(req), nil
 	})
 	for _, method := range steps.Methods() {
-		h.Calls[tether.Method(method)] = func(ctx context.Context, body []byte) ([]byte, error) { return serve(ctx, method, body) }
+		h.Calls[workerconn.Method(method)] = func(ctx context.Context, body []byte) ([]byte, error) { return serve(ctx, method, body) }
 	}
 	for _, add := range more {
 		add(s.Conn, h)

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -50,7 +50,7 @@ func (w *testCluster) spoilingWorker(node string, all map[history.InstanceID]spo
 		}
 		return b
 	}
-	s := w.scriptedGoWorker(node, history.DefaultTaskHub, answer, func(conn *tether.Conn, h tether.Handlers) {
+	s := w.scriptedGoWorker(node, history.DefaultTaskHub, answer, func(conn *workerconn.Conn, h workerconn.Handlers) {
 		h.Notes[workerwire.NoteForget] = func([]byte) error { return nil }
 		h.Notes[workerwire.NoteRun] = workerwire.Handle(func(task contract.ActivityTask) error {
 			to := task.Invitation
@@ -94,7 +94,7 @@ func (w *testCluster) refusesBadSides(node string) {
 		"too many slots":          {scriptOf(sides(one, one)), lacks},
 		"slots that overflow":     {scriptOf(sides(history.SideConnection{Slots: math.MaxInt}, history.SideConnection{Slots: math.MaxInt})), lacks},
 		"negative slots":          {scriptOf(sides(history.SideConnection{Slots: -8}, one, one)), lacks},
-		"too many sides":          {scriptOf(sides(make([]history.SideConnection, tether.MaxSides+1)...)), "are allowed"},
+		"too many sides":          {scriptOf(sides(make([]history.SideConnection, workerconn.MaxSides+1)...)), "are allowed"},
 		"a claim before an offer": {scriptOf(claimMore), onlyMain},
 		"a claim without sides":   {scriptOf(sides(), claimMore), onlyMain},
 		"a claim on a side":       {scriptOf(isSide, sides(one), claimMore), onlyMain},

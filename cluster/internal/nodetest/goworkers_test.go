@@ -12,13 +12,13 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 )
 
 // testGoWorker is a Go worker whose streams are pipes to the node that the test chooses.
 type testGoWorker struct {
 	stop  func() // returns when the worker has finished its work
-	sides tether.Sides
+	sides workerconn.Sides
 
 	mu    sync.Mutex // guards the fields below
 	node  *testNode  // nil: it reaches none
@@ -53,13 +53,13 @@ func (w *testCluster) goWorker(name, node string, r *reprise.Registry, change ..
 	return g
 }
 
-func (g *testGoWorker) connect(ctx context.Context, serve func(tether.Stream) error) error {
+func (g *testGoWorker) connect(ctx context.Context, serve func(workerconn.Stream) error) error {
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) { // as a client pauses
 		stream, cut := context.WithCancelCause(ctx)
 		g.mu.Lock()
 		node := g.node
 		g.cut = func() { cut(errors.New("the stream was cut")) }
-		var here tether.Stream
+		var here workerconn.Stream
 		if node != nil {
 			here, g.reset = node.acceptWorker(stream, cut)
 		}
@@ -73,8 +73,8 @@ func (g *testGoWorker) connect(ctx context.Context, serve func(tether.Stream) er
 }
 
 // acceptWorker returns the worker's end of a stream to the node. reset ends it for the node alone.
-func (n *testNode) acceptWorker(stream context.Context, cut context.CancelCauseFunc) (_ tether.Stream, reset func()) {
-	here, there := tether.Pipe(stream)
+func (n *testNode) acceptWorker(stream context.Context, cut context.CancelCauseFunc) (_ workerconn.Stream, reset func()) {
+	here, there := workerconn.Pipe(stream)
 	ofNode, end := context.WithCancelCause(stream)
 	errReset := errors.New("the connection was reset")
 	go func() {

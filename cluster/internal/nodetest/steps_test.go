@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -175,7 +175,7 @@ func (w *testCluster) goOnAt(host string, within time.Duration, walkers []leader
 
 // frozenStream delivers nothing while frozen is set.
 type frozenStream struct {
-	tether.Stream
+	workerconn.Stream
 	frozen *atomic.Bool
 }
 
@@ -191,8 +191,8 @@ func (w *testCluster) freezableWorker(name, node string, frozen *atomic.Bool) *t
 	w.t.Helper()
 	return w.goWorker(name, node, bindWalker(reprise.NewRegistry(), name, nil), func(c *goworker.Config) {
 		connect := c.Connect
-		c.Connect = func(ctx context.Context, serve func(tether.Stream) error) error {
-			return connect(ctx, func(s tether.Stream) error { return serve(frozenStream{s, frozen}) })
+		c.Connect = func(ctx context.Context, serve func(workerconn.Stream) error) error {
+			return connect(ctx, func(s workerconn.Stream) error { return serve(frozenStream{s, frozen}) })
 		}
 	})
 }

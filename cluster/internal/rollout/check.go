@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -197,7 +197,7 @@ func (c *nameCheck) decode(ctx context.Context, name string, states []replay.Sta
 	return nil
 }
 
-func call[Answer any](ctx context.Context, cfg *PreflightConfig, w *history.Worker, method tether.Method, request any) (answer Answer, err error) {
+func call[Answer any](ctx context.Context, cfg *PreflightConfig, w *history.Worker, method workerconn.Method, request any) (answer Answer, err error) {
 	body, err := msgpack.Marshal(request)
 	if err != nil {
 		return answer, fmt.Errorf("encode the call %q: %w", method, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -39,7 +39,7 @@ func TestPreflightFailsForAHistoryThatTheWorkerCannotRead(t *testing.T) {
 		sent := false
 		check := &nameCheck{
 			worker: &history.Worker{Go: &history.GoWorker{Release: c.release}}, source: patchedSource{patch: c.patch},
-			cfg: &PreflightConfig{Call: func(context.Context, *history.Worker, tether.Method, []byte) ([]byte, error) {
+			cfg: &PreflightConfig{Call: func(context.Context, *history.Worker, workerconn.Method, []byte) ([]byte, error) {
 				sent = true
 				return msgpack.Marshal(workerwire.Misfit{})
 			}},

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/replay"
-	"github.com/reprise-run/reprise/internal/tether"
+	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -46,7 +46,7 @@ func WithSchedules(s Source) Source {
 type PreflightConfig struct {
 	// Workers returns the Go workers of this node, the oldest first. Call calls one of them.
 	Workers func() []history.Worker
-	Call    func(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error)
+	Call    func(ctx context.Context, w *history.Worker, method workerconn.Method, body []byte) ([]byte, error)
 	Source  func(history.TaskHub) Source
 	Index   *Index
 	Warden  *suspects.Warden

@@ -27,7 +27,7 @@ var layers = []layer{
 	{name: "utilities", on: "data transport", packages: "internal/..."},
 	{name: "api", on: "utilities", packages: "api"},
 	{name: "leader", on: "api partition", packages: "partition/leader/..."},
-	{name: "wire", on: "api", packages: "api/durabletask api/historyfile api/reprisev1 internal/tether internal/wire internal/wiretext internal/workerwire"},
+	{name: "wire", on: "api", packages: "api/durabletask api/historyfile api/reprisev1 internal/workerconn internal/wire internal/wiretext internal/workerwire"},
 	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption oldruns internal/replay internal/sameinput"},
 	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
 	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkrewind otelreprise outbox/... preflight sse"},
