@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // AttemptInfo describes the attempt that an activity function runs in.
@@ -78,7 +78,7 @@ type attemptKey struct{}
 // for that here. If their turn is lost meanwhile, Attempt ends the goroutine with [runtime.Goexit], and the activity
 // runs again. So call it first, or release locks with defer.
 func Attempt(ctx context.Context) AttemptInfo {
-	door.PassKeyGate(ctx)
+	internalapi.AwaitKey(ctx)
 	return attemptOf(ctx)
 }
 

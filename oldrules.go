@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -24,10 +24,10 @@ import (
 func (r *running) hasOldRules() bool { return r.h.HasOldRules() }
 
 func init() {
-	door.BeginUnderOldRules = func(r any) { r.(*Registry).edition = 0 }
-	door.HasOldRules = func(o any) bool { return o.(*Orchestration).hasOldRules() }
-	door.Select = func(o, cases any) (int, error) { return o.(*Orchestration).storedSelect(cases.([]Awaitable)) }
-	door.AwaitEnd = func(o any, grace time.Duration, futures any) {
+	internalapi.BeginUnderOldRules = func(r any) { r.(*Registry).edition = 0 }
+	internalapi.HasOldRules = func(o any) bool { return o.(*Orchestration).hasOldRules() }
+	internalapi.Select = func(o, cases any) (int, error) { return o.(*Orchestration).storedSelect(cases.([]Awaitable)) }
+	internalapi.AwaitEnd = func(o any, grace time.Duration, futures any) {
 		o.(*Orchestration).storedAwaitEnd(grace, futures.([]Awaitable))
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // decodeForKey lets the key of a step follow from the value of its input, if the codec may encode that differently each time.
@@ -15,7 +15,7 @@ func decodeForKey(from Sender, decision history.Body, in reflect.Type) {
 }
 
 func init() {
-	door.NewKey = func(orchestration any, request []byte) string {
+	internalapi.NewKey = func(orchestration any, request []byte) string {
 		o := orchestration.(*Orchestration)
 		if key, ok := o.h.NewKey(request, comparerOf(o, reflect.TypeFor[Raw]())); ok {
 			return uuid(key[:], 8)

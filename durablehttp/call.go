@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // These names are in histories, so they must not change.
@@ -65,7 +65,9 @@ func Call(o *reprise.Orchestration, r Request) (Response, error) {
 	return resp, c.conclude(err)
 }
 
-func newCall(o *reprise.Orchestration) *call { return &call{o: o, whole: door.NewCompoundCall(o)} }
+func newCall(o *reprise.Orchestration) *call {
+	return &call{o: o, whole: internalapi.NewCompoundCall(o)}
+}
 
 // do is [Call] without [call.conclude].
 func (c *call) do(r Request) (Response, error) {
@@ -73,7 +75,7 @@ func (c *call) do(r Request) (Response, error) {
 	if err != nil {
 		return Response{}, fmt.Errorf("durable HTTP: %w", err)
 	}
-	c.request, c.url, c.deadline = r, u, door.QuietNow(c.o).Add(r.Total)
+	c.request, c.url, c.deadline = r, u, internalapi.QuietNow(c.o).Add(r.Total)
 	resp, err := c.run()
 	if err != nil {
 		return resp, fmt.Errorf("%s %s: %w", r.Method, shown(u), err)
@@ -90,7 +92,7 @@ func Start(o *reprise.Orchestration, r Request) reprise.Future[Response] {
 	}
 	f := child.Start(o, r)
 	if onlyReads(r.Method) {
-		door.NewCompoundCall(o).OnlyReads(f)
+		internalapi.NewCompoundCall(o).OnlyReads(f)
 	}
 	return f
 }
@@ -136,7 +138,7 @@ type call struct {
 	request  Request // with defaults
 	url      *url.URL
 	deadline time.Time
-	whole    door.CompoundCall
+	whole    internalapi.CompoundCall
 	// unanswered is true if an attempt may have reached the server, and got no response. Then mayHaveActed is, too.
 	unanswered, mayHaveActed bool
 	// serverFailed is true if an attempt got a status from 500 on.
@@ -162,7 +164,7 @@ func (c *call) run() (Response, error) {
 // explains what happened. If no node begins the attempt, the activity times out a moment
 // later.
 func (c *call) start(x exchange, poll bool) reprise.Future[Response] {
-	left := max(c.deadline.Sub(door.QuietNow(c.o)), time.Nanosecond)
+	left := max(c.deadline.Sub(internalapi.QuietNow(c.o)), time.Nanosecond)
 	x.Timeout = min(c.request.Timeout, left)
 	options := []reprise.ActivityOption{reprise.ScheduleToClose(left + moment)}
 	if onlyReads(x.Method) {
@@ -180,11 +182,11 @@ const moment = 5 * time.Second
 func (c *call) exchange(x exchange) (Response, error) {
 	for attempt := 1; ; attempt++ {
 		resp, err := c.attempt(x)
-		wait, again := c.request.Retry.next(attempt, resp, err, door.QuietNow(c.o))
+		wait, again := c.request.Retry.next(attempt, resp, err, internalapi.QuietNow(c.o))
 		if !again || !c.time(wait) {
 			return resp, err
 		}
-		left := c.deadline.Sub(door.QuietNow(c.o)) - wait // the attempt keeps half of it
+		left := c.deadline.Sub(internalapi.QuietNow(c.o)) - wait // the attempt keeps half of it
 		if err := c.o.SleepWithJitter(wait, min(history.Jitter(c.request.Retry.Jitter).Most(wait), left/2)); err != nil {
 			return resp, err
 		}
@@ -193,7 +195,9 @@ func (c *call) exchange(x exchange) (Response, error) {
 }
 
 // time reports whether there is time left after a wait.
-func (c *call) time(wait time.Duration) bool { return door.QuietNow(c.o).Add(wait).Before(c.deadline) }
+func (c *call) time(wait time.Duration) bool {
+	return internalapi.QuietNow(c.o).Add(wait).Before(c.deadline)
+}
 
 func unexpected(r Response) error {
 	return &StatusError{r.Status, r.Body[:min(len(r.Body), maxStatusBody)]}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -76,7 +76,7 @@ func declines(resp Response, url string) bool {
 // the repetition, too, but a run with the old rules gets it as a response.
 func (c *call) hidesEarlierAttempt(resp Response) bool {
 	vague := resp.Status >= 500 || resp.Status == http.StatusConflict || resp.Status == http.StatusTooManyRequests ||
-		resp.Status >= 400 && !door.HasOldRules(c.o)
+		resp.Status >= 400 && !internalapi.HasOldRules(c.o)
 	return vague && c.unanswered && !slices.Contains(c.request.ExpectStatus, resp.Status) && c.whole.Corrected(patches.KnowsHTTPOutcome)
 }
 

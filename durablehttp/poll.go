@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -88,7 +88,7 @@ func (c *call) poll(resp Response) (Response, error) {
 		if next != nil {
 			at = next
 		}
-		wait := p.wait(resp, door.QuietNow(c.o))
+		wait := p.wait(resp, internalapi.QuietNow(c.o))
 		if polls == p.MaxPolls || !c.time(wait) {
 			if err := c.o.Canceled(); err != nil && c.whole.Corrected(patches.KnowsHTTPOutcome) {
 				return resp, err

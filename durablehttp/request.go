@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // Defaults of a [Request]. They must never change, because running orchestrations were
@@ -176,7 +176,7 @@ func (r Request) withKey(o *reprise.Orchestration) http.Header {
 	case set && len(key) == 0:
 		delete(r.Header, "Idempotency-Key")
 	case !set && !slices.Contains(idempotent, r.Method):
-		r.Header.Set("Idempotency-Key", door.NewKey(o, append([]byte(r.Method+" "+r.URL+"\n"), r.Body...)))
+		r.Header.Set("Idempotency-Key", internalapi.NewKey(o, append([]byte(r.Method+" "+r.URL+"\n"), r.Body...)))
 	}
 	return r.Header
 }

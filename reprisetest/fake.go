@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // Fake makes the node run fn for an activity, an orchestrator or an operation, in place of the function that the
@@ -24,7 +24,7 @@ import (
 // count its calls with [Inputs], not in a variable.
 func Fake[F any](d reprise.Descriptor[F], fn F) Option {
 	return func(o *options) {
-		o.fakes = append(o.fakes, func(r *reprise.Registry) { door.Replace(r, d, func() { reprise.Bind(r, d, fn) }) })
+		o.fakes = append(o.fakes, func(r *reprise.Registry) { internalapi.Replace(r, d, func() { reprise.Bind(r, d, fn) }) })
 	}
 }
 
@@ -33,11 +33,11 @@ type fake func(*reprise.Registry)
 
 // faked returns a copy of the registry that has the fakes, and records its steps and panics.
 func (n *Node) faked(registry *reprise.Registry) *reprise.Registry {
-	r := door.CopyRegistry(registry).(*reprise.Registry)
+	r := internalapi.CopyRegistry(registry).(*reprise.Registry)
 	for _, replace := range n.options.fakes {
 		replace(r)
 	}
-	door.Observe(r, n.steps.add, n.panics.retried)
+	internalapi.Observe(r, n.steps.add, n.panics.retried)
 	return r.WrapActivities(n.panics.around)
 }
 
@@ -57,16 +57,16 @@ func (n *Node) Steps() (names []string) {
 // Inputs returns the inputs of the [Node.Steps] of an activity, or of an orchestrator in all its versions.
 func Inputs[C, In, Out any](n *Node, d reprise.Descriptor[func(C, In) (Out, error)]) []In {
 	n.t.Helper()
-	return inputs[In](n, door.StepOf(d))
+	return inputs[In](n, internalapi.StepOf(d))
 }
 
 // OperationInputs is [Inputs] for an operation, on all entities of its kind.
 func OperationInputs[State, In, Out any](n *Node, op reprise.Operation[State, In, Out]) []In {
 	n.t.Helper()
-	return inputs[In](n, door.StepOf(op))
+	return inputs[In](n, internalapi.StepOf(op))
 }
 
-func inputs[In any](n *Node, of door.Step) (all []In) {
+func inputs[In any](n *Node, of internalapi.Step) (all []In) {
 	n.t.Helper()
 	for _, s := range n.recorded() {
 		if s.Step != of {
@@ -103,11 +103,11 @@ type steps struct {
 }
 
 type step struct {
-	door.Step
+	internalapi.Step
 	input history.Payload
 }
 
-func (s *steps) add(of door.Step, input history.Payload) {
+func (s *steps) add(of internalapi.Step, input history.Payload) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bytes += int64(stepBytes + len(input)); s.bytes > maxRecordBytes {

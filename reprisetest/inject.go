@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -116,7 +116,7 @@ func (in *injector) runs() (done func()) {
 
 // peek returns the attempt without the commit that a local activity pays for its key, which would hide mistakes.
 func peek(ctx context.Context) reprise.AttemptInfo {
-	return reprise.Attempt(door.WithKeyGate(ctx, nil))
+	return reprise.Attempt(internalapi.WithKeyWait(ctx, nil))
 }
 
 // choose returns the fault of an attempt, and records it.

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // maxKeyWait is how long a function waits for its key. It may hold a lock or a connection meanwhile, and the next
@@ -36,7 +36,7 @@ func (a *Activities) startLocal(ctx context.Context, task contract.ActivityTask,
 	ctx = context.WithoutCancel(ctx)
 	if gated {
 		c.asked, c.released = make(chan struct{}), make(chan struct{})
-		ctx = door.WithKeyGate(ctx, c.awaitKey)
+		ctx = internalapi.WithKeyWait(ctx, c.awaitKey)
 	}
 	c.attempt.start(ctx, func(history.Payload) {}) // progress is useless, because nothing is recorded before the outcome
 	return c

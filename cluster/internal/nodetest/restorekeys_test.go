@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -129,7 +129,7 @@ var waysToPay = map[string]func(*reprise.Orchestration, remittance) error{
 		}
 	},
 	"request": func(o *reprise.Orchestration, r remittance) error {
-		r.Key = door.NewKey(o, []byte(r.Invoice)) // as package durablehttp does
+		r.Key = internalapi.NewKey(o, []byte(r.Invoice)) // as package durablehttp does
 		return problemOf(remit.Call(o, r))
 	},
 }

@@ -2,10 +2,10 @@ package oldrules
 
 import (
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
 // Option makes the new runs of a registry begin under the old rules.
 func Option() reprise.RegistryOption {
-	return func(r *reprise.Registry) { door.BeginUnderOldRules(r) }
+	return func(r *reprise.Registry) { internalapi.BeginUnderOldRules(r) }
 }

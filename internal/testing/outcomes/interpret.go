@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 	"github.com/reprise-run/reprise/oldruns"
 )
 
@@ -77,7 +77,7 @@ type openBlock struct {
 
 func (b *openBlock) noteReturn(o *reprise.Orchestration, err error) {
 	if err == nil || reprise.IsContinueAsNew(err) {
-		b.returned = door.QuietNow(o)
+		b.returned = internalapi.QuietNow(o)
 	}
 }
 
@@ -105,7 +105,7 @@ func (f frame) asBlock(body func(frame, *reprise.Orchestration) error) func(*rep
 // interpret runs the steps of a job, and leaves its report as the custom status.
 func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
-	f := frame{code: c, progress: &progress{began: door.QuietNow(o), seen: j.Seen}, block: &openBlock{}}
+	f := frame{code: c, progress: &progress{began: internalapi.QuietNow(o), seen: j.Seen}, block: &openBlock{}}
 	f.around = []*openBlock{f.block}
 	c.order(j.Path).noteRules(j.Path, oldruns.HasOldRules(o), f.began)
 	if f.seen == nil {
@@ -138,7 +138,7 @@ func (f frame) inSaga(o *reprise.Orchestration, path string, body func(frame) ([
 	func() {
 		defer f.saga.Compensate(o, &err)
 		if kept, err = body(f); err != nil && !reprise.IsContinueAsNew(err) {
-			end = door.QuietNow(o)
+			end = internalapi.QuietNow(o)
 		}
 		f.saga.block.noteReturn(o, err)
 	}()
@@ -219,7 +219,7 @@ func inScope(o *reprise.Orchestration, s Step, fn func(*reprise.Orchestration) e
 func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
-	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
+	saw.To, saw.Ended, saw.Canceled = internalapi.QuietNow(o), f.ended, o.Canceled() != nil
 	overdue := func(b *openBlock) bool { return !b.returned.IsZero() && saw.To.Sub(b.returned) >= 10*time.Minute }
 	saw.Overdue = slices.ContainsFunc(f.around, overdue) || saw.Saga != "" && overdue(&f.saga.block)
 	if saw.end(err); f.trial.canary {

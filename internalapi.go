@@ -10,20 +10,20 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/door"
+	"github.com/reprise-run/reprise/internal/internalapi"
 )
 
-// Other packages of this module reach the code of this file through package door.
+// Other packages of this module reach the code of this file through package internalapi.
 
 func init() {
-	door.QuietNow = func(o any) time.Time { return o.(*Orchestration).h.Now() }
-	door.NewCompoundCall = func(o any) door.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
-	door.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
-	door.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }
-	door.Observe = func(r any, began func(door.Step, history.Payload), retried door.Retried) {
+	internalapi.QuietNow = func(o any) time.Time { return o.(*Orchestration).h.Now() }
+	internalapi.NewCompoundCall = func(o any) internalapi.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
+	internalapi.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
+	internalapi.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }
+	internalapi.Observe = func(r any, began func(internalapi.Step, history.Payload), retried internalapi.Retried) {
 		r.(*Registry).observe(began, retried)
 	}
-	door.StepOf = func(d any) door.Step { return d.(descriptor).untyped().fakedStep() }
+	internalapi.StepOf = func(d any) internalapi.Step { return d.(descriptor).untyped().fakedStep() }
 }
 
 // copyForFakes returns a registry that shares nothing with r that a binding changes. Until a node gets it, only
@@ -51,7 +51,7 @@ func (p Operation[State, In, Out]) untyped() replaceable { return p.plain }
 
 type replaceable interface {
 	replace(r *Registry, bind func())
-	fakedStep() door.Step
+	fakedStep() internalapi.Step
 }
 
 func (a activity) replace(r *Registry, bind func()) {
@@ -81,34 +81,34 @@ func (p operation) replace(r *Registry, bind func()) {
 	bind()
 }
 
-func (a activity) fakedStep() door.Step {
-	return door.Step{Kind: history.ActivityWork, Name: a.name}
+func (a activity) fakedStep() internalapi.Step {
+	return internalapi.Step{Kind: history.ActivityWork, Name: a.name}
 }
 
-func (d orchestrator) fakedStep() door.Step {
-	return door.Step{Kind: history.OrchestratorWork, Name: d.name}
+func (d orchestrator) fakedStep() internalapi.Step {
+	return internalapi.Step{Kind: history.OrchestratorWork, Name: d.name}
 }
 
-func (p operation) fakedStep() door.Step {
+func (p operation) fakedStep() internalapi.Step {
 	return operationStep(p.entity, p.name)
 }
 
-func operationStep(entity, operation string) door.Step {
-	return door.Step{Kind: history.EntityWork, Name: strings.ToLower(entity + "@" + operation)}
+func operationStep(entity, operation string) internalapi.Step {
+	return internalapi.Step{Kind: history.EntityWork, Name: strings.ToLower(entity + "@" + operation)}
 }
 
 // observe wraps each function of a copy, outside of its interceptors.
-func (r *Registry) observe(began func(door.Step, history.Payload), retried door.Retried) {
+func (r *Registry) observe(began func(internalapi.Step, history.Payload), retried internalapi.Retried) {
 	for name, fn := range r.activities {
 		r.activities[name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
-			began(door.Step{Kind: history.ActivityWork, Name: cmp.Or(attemptOf(ctx).Name, name)}, input) // see [OtherActivities]
+			began(internalapi.Step{Kind: history.ActivityWork, Name: cmp.Or(attemptOf(ctx).Name, name)}, input) // see [OtherActivities]
 			return fn(ctx, input)
 		}
 	}
 	observed := func(program engine.Program) engine.Program {
 		return func(h *engine.Handle) (history.Payload, *history.Failure) {
 			if !h.Quiet() {
-				began(door.Step{Kind: history.OrchestratorWork, Name: h.Started().Name}, h.Started().Input)
+				began(internalapi.Step{Kind: history.OrchestratorWork, Name: h.Started().Name}, h.Started().Input)
 			}
 			h.OnRetry(retried)
 			return program(h)
@@ -132,7 +132,7 @@ func (r *Registry) observe(began func(door.Step, history.Payload), retried door.
 	}
 }
 
-// compoundCall implements [door.CompoundCall].
+// compoundCall implements [internalapi.CompoundCall].
 type compoundCall struct {
 	o     *Orchestration
 	first *future

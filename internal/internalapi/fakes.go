@@ -1,4 +1,4 @@
-package door
+package internalapi
 
 import "github.com/reprise-run/reprise/history"
 
