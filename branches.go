@@ -17,8 +17,8 @@ type branch struct {
 	// home is the scope in which it began, and scope is the innermost one that it has entered.
 	home, scope *scope
 
-	duty duty
-	// called is true if it has begun a call for its duty.
+	accepted acceptedMessage
+	// called is true if it has begun a call for that message.
 	called bool
 	// watched is when it last asked a channel or a condition, and timerFired is the newest timer that it has heard of.
 	watched, timerFired moment
@@ -70,7 +70,7 @@ func (o *Orchestration) newBranch(starter *branch) *branch {
 		b.home.branch = b
 	}
 	if b.scope = b.home; starter != nil {
-		if b.duty, b.timerFired = starter.duty, starter.timerFired; starter.stopped == b.home.whyNoMessage() {
+		if b.accepted, b.timerFired = starter.accepted, starter.timerFired; starter.stopped == b.home.whyNoMessage() {
 			b.stopped = starter.stopped
 		}
 	}

@@ -68,7 +68,7 @@ func (o *Orchestration) handleUpdates(name, what string, in, out reflect.Type, f
 			return
 		}
 		b := o.newBranch(nil)
-		o.accept(b, duty{message: what, update: true})
+		o.accept(b, acceptedMessage{what: what, update: true})
 		o.runBranch(b, func() {
 			result, failure := fn(asked.Input)
 			if failure == nil && b.refusedStep != nil { // a handler cannot await its step

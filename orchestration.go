@@ -52,8 +52,8 @@ type running struct {
 	root *scope
 	// main is the branch of the orchestrator's own function.
 	main branch
-	// lastDuty is for the newest message that the code has taken.
-	lastDuty       duty
+	// lastAccepted is for the newest message that the code has taken.
+	lastAccepted   acceptedMessage
 	lastTimer      firedTimer
 	updateHandlers scoped[func()] // each gives its handler to the engine
 	validators     scoped[engine.ReadOnlyHandler]

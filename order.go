@@ -85,7 +85,7 @@ func (f *future) take() bool {
 	case f.o.h.Take(f.arrival):
 		f.seen = true
 		f.o.scope.remove(f)
-		f.o.accept(f.o.branch(), duty{message: f.what, update: !f.data})
+		f.o.accept(f.o.branch(), acceptedMessage{what: f.what, update: !f.data})
 	default:
 		f.reopen()
 		f.message.register()

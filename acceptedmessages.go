@@ -6,27 +6,28 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// duty is an accepted message that a branch may work on. A block that finishes lets that work go on, or names it for a
-// person. A coroutine begins with the duty of its starter.
-type duty struct {
-	accepted moment // 0: there is no duty
-	message  string
-	update   bool
+// acceptedMessage is an event or an update that the code has taken, and that a branch may still work on. Its sender
+// counts on that work. So a block that finishes lets the work go on, or names it for a person to check. A coroutine
+// begins with the accepted message of its starter.
+type acceptedMessage struct {
+	at     moment // 0: there is none
+	what   string
+	update bool
 	// holder has taken the message, or was woken after it.
 	holder *branch
 }
 
 // accept notes that a branch has taken a message.
-func (r *running) accept(b *branch, d duty) {
-	d.accepted, d.holder = nextMoment(), b
-	r.lastDuty = d
-	b.takeOn(d)
+func (r *running) accept(b *branch, m acceptedMessage) {
+	m.at, m.holder = nextMoment(), b
+	r.lastAccepted = m
+	b.takeOn(m)
 }
 
-func (b *branch) takeOn(d duty) {
+func (b *branch) takeOn(m acceptedMessage) {
 	if !b.stemsFromHandler() {
-		d.holder = b
-		b.duty, b.called = d, false
+		m.holder = b
+		b.accepted, b.called = m, false
 	}
 }
 
@@ -37,18 +38,20 @@ func (r *running) woken() {
 	if r.passTimerOn() && b.scope.isTooLate(r.lastTimer.fired, r.lastTimer.by) {
 		return
 	}
-	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
-		b.takeOn(d)
+	if m := r.lastAccepted; m.at > b.accepted.at && (m.at > b.born || m.holder.isHandler()) {
+		b.takeOn(m)
 	}
 }
 
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
-func (b *branch) stemsFromHandler() bool { return b.duty.holder != nil && b.duty.holder.isHandler() }
+func (b *branch) stemsFromHandler() bool {
+	return b.accepted.holder != nil && b.accepted.holder.isHandler()
+}
 
 // serves reports whether the branch works on a message that the block has accepted, without the block's own function.
 // That function cannot know of the work, so its return must not change it.
 func (b *branch) serves(block *scope) bool {
-	return b.duty.accepted > block.born && b.duty.holder != block.opener
+	return b.accepted.at > block.born && b.accepted.holder != block.opener
 }
 
 // mayGoOn reports whether the branch may start steps while the block finishes. What the block's own function has started
@@ -57,12 +60,12 @@ func (b *branch) mayGoOn(block *scope) bool {
 	switch end := block.finishing; {
 	case b.serves(block):
 		return true
-	case b.duty.accepted < block.born || b.timerFired > end.since:
+	case b.accepted.at < block.born || b.timerFired > end.since:
 		return false
 	case b.isWatchedBy(block.opener):
-		return b.duty.update && end.continues
+		return b.accepted.update && end.continues
 	default:
-		return b.duty.update || end.continues
+		return b.accepted.update || end.continues
 	}
 }
 
@@ -131,7 +134,7 @@ const (
 
 // stageAt returns the stage of a wait for messages. Only one for the same kind as before begins the next round.
 func (b *branch) stageAt(messages ...*future) stage {
-	if b.duty.holder != b || slices.ContainsFunc(messages, func(f *future) bool { return f.what == b.duty.message }) {
+	if b.accepted.holder != b || slices.ContainsFunc(messages, func(f *future) bool { return f.what == b.accepted.what }) {
 		return seeksWork
 	}
 	return waits
@@ -140,7 +143,7 @@ func (b *branch) stageAt(messages ...*future) stage {
 // losesWork reports whether a cancellation from outside keeps the branch from its work on a message.
 func (b *branch) losesWork(err *CanceledError, at stage) bool {
 	switch {
-	case min(b.born, b.duty.accepted) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler() && (b.duty.holder == b || !b.called):
+	case min(b.born, b.accepted.at) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler() && (b.accepted.holder == b || !b.called):
 		return false
 	case b.home.cutsShort(err):
 		block := b.home.finishingBlock()
@@ -165,6 +168,6 @@ func (r *running) stop(err *CanceledError, at stage) {
 	}
 	if b.stopped = err; b.losesWork(err, at) && !b.named && !b.home.inBackground() {
 		b.named = true
-		r.askForCheck(history.StepToCheck{Step: "the work of " + b.duty.message, TaskID: history.NoID, Cause: history.Unfinished}, nil)
+		r.askForCheck(history.StepToCheck{Step: "the work of " + b.accepted.what, TaskID: history.NoID, Cause: history.Unfinished}, nil)
 	}
 }
