@@ -141,7 +141,7 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	}
 	r.stamped = c.stamped(ctx, what, r.id, c.firstSent(r.since))
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if err := r.passGate(ctx); err != nil {
+		if err := r.awaitThrottle(ctx); err != nil {
 			return err
 		}
 		l, err := r.next()

@@ -55,8 +55,8 @@ type nodes struct {
 	// lastSent is the newest result of [Client.firstSent] for a message ID, in nanoseconds.
 	lastSent atomic.Int64
 	// stale is set if a call failed or a connection was replaced since the routes were requested.
-	stale atomic.Bool
-	gates gates
+	stale     atomic.Bool
+	throttles retryThrottles
 
 	mu         sync.Mutex // guards the fields below
 	closed     bool

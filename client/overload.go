@@ -49,7 +49,7 @@ type refusal struct {
 
 func newRefusal(e *api.Error, trailer metadata.MD) *refusal {
 	r := &refusal{retryAfter: cmp.Or(e.RetryAfter, defaultRetryAfter)}
-	// The beginning of the message is about one call, and the gate gives the reason to others.
+	// The beginning of the message is about one call, and the throttle gives the reason to others.
 	if why := trailer.Get("reprise-overload-bin"); len(why) > 0 {
 		r.reason = why[0]
 	} else {
@@ -89,34 +89,34 @@ func (c *config) newWaitingTime(ctx context.Context, operation string) waitingTi
 	return waitingTime{now, now.Add(limit)}
 }
 
-// backOff closes the gate of a call that was refused.
+// backOff closes the throttle of a call that was refused.
 func (r *repetition) backOff(why *refusal) {
-	r.nodes.gates.refused(r.gateKey(), why)
+	r.nodes.throttles.refused(r.throttleKey(), why)
 	if r.identity { // mostly the leader refuses, so it comes first again; a wait may find room at another node
 		r.candidates = nil
 	}
 }
 
-// passGate waits until the next attempt may begin, if the cluster refuses calls of this kind.
-func (r *repetition) passGate(ctx context.Context) error {
-	gates := &r.nodes.gates
-	if gates.count.Load() == 0 {
+// awaitThrottle waits until the next attempt may begin, if the cluster refuses calls of this kind.
+func (r *repetition) awaitThrottle(ctx context.Context) error {
+	throttles := &r.nodes.throttles
+	if throttles.count.Load() == 0 {
 		return nil
 	}
-	g := gates.find(r.gateKey())
-	if g == nil {
+	throttle := throttles.find(r.throttleKey())
+	if throttle == nil {
 		return nil
 	}
-	w := g.join(r.timeToWait(ctx))
+	w := throttle.join(r.timeToWait(ctx))
 	if w == nil || r.await(ctx, w.passed) {
 		return nil
 	}
-	return r.overloaded(ctx, g.leave(w))
+	return r.overloaded(ctx, throttle.leave(w))
 }
 
-// gateKey returns the kind of the call.
-func (r *repetition) gateKey() gateKey {
-	key := gateKey{hub: r.config.hub, operation: r.info.Operation, name: r.info.Name, partition: r.nodes.partitionOf(r.slot)}
+// throttleKey returns the kind of the call.
+func (r *repetition) throttleKey() throttleKey {
+	key := throttleKey{hub: r.config.hub, operation: r.info.Operation, name: r.info.Name, partition: r.nodes.partitionOf(r.slot)}
 	switch {
 	case r.info.Message != "": // mostly for an open run, which a backlog of starts does not refuse
 		key.operation = "start with a message"

@@ -131,9 +131,9 @@ func TestWaitingCallsAreNoStorm(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("the calls went on for %v after the overload", took)
 		}
-		time.Sleep(2 * gateLinger)
-		if n := c.nodes.gates.count.Load(); n != 0 {
-			t.Errorf("%d gates are left", n)
+		time.Sleep(2 * throttleLinger)
+		if n := c.nodes.throttles.count.Load(); n != 0 {
+			t.Errorf("%d throttles are left", n)
 		}
 	})
 }
@@ -197,7 +197,7 @@ func TestRefusedWaitClaimsNothing(t *testing.T) {
 	})
 }
 
-func TestCloseEndsTheWaitAtAGate(t *testing.T) {
+func TestCloseEndsTheWaitAtAThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, []*fakeNode{{}})
 		time.AfterFunc(time.Second, func() { _ = c.Close() })

@@ -106,11 +106,11 @@ type Execution struct {
 	// tracedEvents are the events with a trace that the code has seen in this episode.
 	tracedEvents []history.TakenEvent
 	// locals runs local activities.
-	locals LocalRunner
-	pause  pause
-	gate   gate
-	handed handed
-	growth growth
+	locals   LocalRunner
+	pause    pause
+	approval localApproval
+	handed   handed
+	growth   growth
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
 	// toCheck has the steps that a person must check, oldest first.
@@ -330,7 +330,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.listed(x.level), Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
-		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.gate.next, Unseen: x.unseenSoFar(),
+		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.approval.next, Unseen: x.unseenSoFar(),
 	}
 }
 

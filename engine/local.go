@@ -117,7 +117,7 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	h.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = true }
 	kept := h.keptLocal(task, run)
-	if !kept && (h.x.stopsAtGate(task) || !h.tryLocal(*task, run)) {
+	if !kept && (h.x.needsApproval(task) || !h.tryLocal(*task, run)) {
 		return false
 	}
 	h.x.kept.again = kept && h.x.kept.hasItems

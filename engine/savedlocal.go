@@ -12,7 +12,7 @@ const noActivity = ""
 
 // afterLocal is called when an attempt has its decision. It also pauses to let the clock catch up; see [maxClockLag].
 func (h *Handle) afterLocal(task *LocalTask) {
-	if x := h.x; x.nextBeginsLocal(noActivity) || x.gate.closed && task.Announced && !x.replay.active || x.pause.localTime >= maxClockLag {
+	if x := h.x; x.nextBeginsLocal(noActivity) || x.approval.required && task.Announced && !x.replay.active || x.pause.localTime >= maxClockLag {
 		h.pauseBefore(noActivity)
 		x.pause.committed = false // the next activity gets its own pause, which tells a rewind that the code has gone on
 	} else if task.Announced && !x.replay.active {

@@ -41,7 +41,7 @@ func (x *Execution) noteWaking(e history.Event) {
 	case x.position <= x.kept.returnedUntil:
 		x.kept.again = true
 	case kind == history.KindEntityLockGranted, kind == history.KindPlaceGranted: // the code needs a new one to claim its steps
-		x.kept.again = x.gate.closed
+		x.kept.again = x.approval.required
 	case !isUnnoticed(e):
 		x.kept.again = x.noteOf(e).Again
 	}

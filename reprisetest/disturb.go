@@ -137,7 +137,7 @@ func (in *injector) callDisturbed(ctx context.Context, n *Node, f fault, fn repr
 }
 
 // afterTurn injects the fault of a turn that has run. A suspension would discard that turn, and so would the
-// cancellation of a run that has not begun. These requests wait at the gate while the leader takes the turn.
+// cancellation of a run that has not begun. These requests wait at the sequencer while the leader takes the turn.
 func (in *injector) afterTurn(ctx context.Context, n *Node, req leader.EpisodeRequest, turn history.Episode) {
 	if !in.optional.cancel && in.optional.stall == 0 || strings.HasPrefix(req.Name, "reprise.") || endsRun(turn) {
 		return

@@ -28,13 +28,13 @@ type injectorKey struct{}
 // node itself decides what runs again, with which key and fence, as it does in production.
 // It is safe for concurrent use.
 type injector struct {
-	plan     plan
-	usual    baseline
-	maxDelay time.Duration
-	optional optionalFaults
-	places   *places
-	gate     gate
-	overdue  *time.Timer // fires if the run hangs
+	plan      plan
+	usual     baseline
+	maxDelay  time.Duration
+	optional  optionalFaults
+	places    *places
+	sequencer sequencer
+	overdue   *time.Timer // fires if the run hangs
 
 	mu       sync.Mutex // guards the fields below
 	injected []fault
@@ -66,10 +66,10 @@ func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFun
 	defer in.runs()()
 	defer func() {
 		if ctx.Err() != nil { // one cancellation ends many attempts at once, and the code waits for their outcomes
-			in.gate.pass(context.WithoutCancel(ctx), rank)
+			in.sequencer.pass(context.WithoutCancel(ctx), rank)
 		}
 	}()
-	wait := func(d time.Duration) bool { return sleep(ctx, d) && in.gate.pass(ctx, rank) }
+	wait := func(d time.Duration) bool { return sleep(ctx, d) && in.sequencer.pass(ctx, rank) }
 	if !wait(0) {
 		return interrupted(ctx)
 	}
@@ -225,16 +225,16 @@ func interrupted(ctx context.Context) (history.Payload, *history.Failure) {
 	return nil, &history.Failure{Type: history.FailureCanceled, Message: context.Cause(ctx).Error()}
 }
 
-// around is an interceptor that sends the calls of the client through the gate.
+// around is an interceptor that sends the calls of the client through the sequencer.
 func (in *injector) around(next client.Handler) client.Handler {
 	return func(ctx context.Context, call *client.Call) error {
 		instance := in.places.rank(call.Instance, &history.ExecutionStarted{Name: call.Name})
-		in.gate.awaitOpen(ctx)
-		defer in.gate.awaitOpen(ctx)
+		in.sequencer.awaitOpen(ctx)
+		defer in.sequencer.awaitOpen(ctx)
 		if call.Operation == "start" || call.Operation == "execute" {
 			sleep(ctx, tick) // concurrent starts get their order at the first episode, which knows the input
 		} else {
-			in.gate.pass(ctx, fmt.Sprintf("call %s %s %s", instance, call.Operation, call.Name))
+			in.sequencer.pass(ctx, fmt.Sprintf("call %s %s %s", instance, call.Operation, call.Name))
 		}
 		return next(ctx, call) // fails if ctx is done
 	}
@@ -243,32 +243,32 @@ func (in *injector) around(next client.Handler) client.Handler {
 // starting begins the downtime of a node. It returns the function that lets the injector see
 // the episodes and attempts of the node's leader.
 func (in *injector) starting(n *Node) func(*leader.Config) {
-	in.gate.closeFor(downtime)
+	in.sequencer.closeFor(downtime)
 	elected := time.Now().Add(electionTime)
 	return func(c *leader.Config) {
 		time.Sleep(time.Until(elected))
-		c.Executor, c.Dispatcher = gatedExecutor{c.Executor, in, n}, watchedDispatcher{c.Dispatcher, in}
-		c.Limits.Episodes = 1 << 14 // episodes must wait at the gate, which knows their order
+		c.Executor, c.Dispatcher = sequencedExecutor{c.Executor, in, n}, watchedDispatcher{c.Dispatcher, in}
+		c.Limits.Episodes = 1 << 14 // episodes must wait at the sequencer, which knows their order
 	}
 }
 
-// gatedExecutor sends episodes through the gate, and names their instances.
-type gatedExecutor struct {
+// sequencedExecutor sends episodes through the sequencer, and names their instances.
+type sequencedExecutor struct {
 	leader.Executor
 	in *injector
 	n  *Node
 }
 
 // Episode implements [leader.Executor].
-func (e gatedExecutor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+func (e sequencedExecutor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
 	start := &history.ExecutionStarted{Name: req.Name}
 	for _, event := range req.Arrived {
 		if b, ok := event.Body.(*history.ExecutionStarted); ok {
 			start = b
 		}
 	}
-	e.in.gate.awaitOpen(ctx)
-	if !e.in.gate.pass(ctx, "episode "+e.in.places.rank(req.Key.Instance, start)) {
+	e.in.sequencer.awaitOpen(ctx)
+	if !e.in.sequencer.pass(ctx, "episode "+e.in.places.rank(req.Key.Instance, start)) {
 		return history.Episode{}, ctx.Err()
 	}
 	e.in.places.addInstance(req.Key.Instance, start)
@@ -295,6 +295,6 @@ func (d watchedDispatcher) Dispatch(task leader.ActivityTask) bool {
 
 // Survey implements [leader.Dispatcher]. The attempts that a crash has lost wait for it.
 func (d watchedDispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []leader.AttemptID {
-	d.in.gate.awaitOpen(ctx)
+	d.in.sequencer.awaitOpen(ctx)
 	return d.Dispatcher.Survey(ctx, partition, epoch)
 }

@@ -232,7 +232,7 @@ func (n *Node) kill(h *host) error {
 func (n *Node) start(first bool) error {
 	ctx := context.Background()
 	if n.injector != nil {
-		defer n.injector.gate.awaitOpen(ctx)
+		defer n.injector.sequencer.awaitOpen(ctx)
 	}
 	for _, h := range n.hosts {
 		if err := n.launch(h); err != nil {

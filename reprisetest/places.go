@@ -53,7 +53,7 @@ func newPlaces(stable map[string]bool) *places {
 		tops: map[history.InstanceID]history.InstanceID{}}
 }
 
-// rank orders an instance at a [gate]. Children begin in the order in which they were started.
+// rank orders an instance at a [sequencer]. Children begin in the order in which they were started.
 func (p *places) rank(id history.InstanceID, start *history.ExecutionStarted) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

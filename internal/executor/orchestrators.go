@@ -231,7 +231,7 @@ func (e *Orchestrators) run(ctx context.Context, t *turn, kept *keptExecution, r
 	kept.code.SetFormatLevel(req.FormatLevel)
 	kept.code.LetFail(req.LetFail)
 	kept.code.RefuseStart(req.TooLarge)
-	kept.code.GateLocals(req.Guarded)
+	kept.code.RequireLocalApproval(req.Guarded)
 	kept.code.SetNewFields(req.NewFields)
 	kept.code.SetOverrun(req.Overrun)
 	kept.code.SetLocalRunner(e.locals(ctx, t, kept, req))
