@@ -5,12 +5,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/wire"
 )
@@ -36,11 +32,11 @@ func decryptUnary(ctx context.Context, method string, req, reply any, conn *grpc
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
 	sealed := proto.Clone(req.(proto.Message))
-	convert(sealing(codec), sealed.ProtoReflect())
+	wire.Convert(sealing(codec), sealed.ProtoReflect())
 	if err := invoke(ctx, method, sealed, reply, conn, opts...); err != nil {
 		return err
 	}
-	convert(opening(codec), reply.(proto.Message).ProtoReflect())
+	wire.Convert(opening(codec), reply.(proto.Message).ProtoReflect())
 	return nil
 }
 
@@ -63,7 +59,7 @@ func (s decryptedStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return err
 	}
-	convert(s.opening, m.(proto.Message).ProtoReflect())
+	wire.Convert(s.opening, m.(proto.Message).ProtoReflect())
 	return nil
 }
 
@@ -73,35 +69,4 @@ func sealing(c *envelope.Codec) api.Conversion {
 
 func opening(c *envelope.Codec) api.Conversion {
 	return api.Conversion{Payload: c.Keys.OpenIfPossible, Failure: c.OpenWithFields}
-}
-
-// convert changes all payloads and failures of a protobuf message.
-func convert(c api.Conversion, m protoreflect.Message) {
-	if details, ok := m.Interface().(*durabletask.TaskFailureDetails); ok {
-		converted := wire.FromFailure(c.Failure(wire.Failure(details)))
-		proto.Reset(details)
-		proto.Merge(details, converted)
-		return
-	}
-	if item, ok := m.Interface().(*reprisev1.FailedSignal); ok { // or its input would seem to be cut
-		defer func(stored int) { item.InputBytes += int64(len(item.Input) - stored) }(len(item.Input))
-	}
-	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case f.IsMap(): // no map has payloads
-		case f.IsList():
-			for i := 0; f.Message() != nil && i < v.List().Len(); i++ {
-				convert(c, v.List().Get(i).Message())
-			}
-		case f.Message() != nil:
-			if value, ok := v.Message().Interface().(*wrapperspb.BytesValue); !ok {
-				convert(c, v.Message())
-			} else if wire.HoldsPayload(f) {
-				value.Value = c.Payload(value.Value)
-			}
-		case f.Kind() == protoreflect.BytesKind && wire.HoldsPayload(f):
-			m.Set(f, protoreflect.ValueOfBytes(c.Payload(v.Bytes())))
-		}
-		return true
-	})
 }

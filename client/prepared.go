@@ -106,7 +106,7 @@ func (c *Client) pack(ctx context.Context, what call, request func() (proto.Mess
 				m, p.Operation = send, "send"
 			}
 			if c.decrypts != nil {
-				convert(sealing(c.decrypts), m.ProtoReflect())
+				wire.Convert(sealing(c.decrypts), m.ProtoReflect())
 			}
 			dateLimits(m)
 			p.Message, err = proto.Marshal(m)

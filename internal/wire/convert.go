@@ -1,0 +1,42 @@
+package wire
+
+import (
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
+)
+
+// Convert changes all payloads and failures of a protobuf message.
+func Convert(c api.Conversion, m protoreflect.Message) {
+	if details, ok := m.Interface().(*durabletask.TaskFailureDetails); ok {
+		converted := FromFailure(c.Failure(Failure(details)))
+		proto.Reset(details)
+		proto.Merge(details, converted)
+		return
+	}
+	if item, ok := m.Interface().(*reprisev1.FailedSignal); ok { // or its input would seem to be cut
+		defer func(stored int) { item.InputBytes += int64(len(item.Input) - stored) }(len(item.Input))
+	}
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case f.IsMap(): // no map has payloads
+		case f.IsList():
+			for i := 0; f.Message() != nil && i < v.List().Len(); i++ {
+				Convert(c, v.List().Get(i).Message())
+			}
+		case f.Message() != nil:
+			if value, ok := v.Message().Interface().(*wrapperspb.BytesValue); !ok {
+				Convert(c, v.Message())
+			} else if HoldsPayload(f) {
+				value.Value = c.Payload(value.Value)
+			}
+		case f.Kind() == protoreflect.BytesKind && HoldsPayload(f):
+			m.Set(f, protoreflect.ValueOfBytes(c.Payload(v.Bytes())))
+		}
+		return true
+	})
+}
