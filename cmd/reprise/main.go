@@ -72,6 +72,10 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		settings.JSONLogger(stderr, slog.LevelInfo).Error("exited with an error", "error", err, "code", code)
 		return code
 	}
+	if p.AsksForJSON(command, args) {
+		p.PrintJSONError(err, code)
+		return code
+	}
 	p.PrintError(err)
 	if code == cli.ExitUsage && !p.Began {
 		if meant := cmp.Or(cli.Misspelt(command, err), cli.SplitValue(command.Flags(), args)); meant != "" {
