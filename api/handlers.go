@@ -15,6 +15,8 @@ type Call struct {
 	// Run is the run of the instance that the caller means. Empty: whichever has the ID.
 	Run   Run
 	Trace history.Trace
+	// NoPayloads asks for an answer without payloads. [Handlers.Do] removes them, so a handler need not read them.
+	NoPayloads bool
 }
 
 // Instance returns an instance or an entity in the task hub of the call.
@@ -38,5 +40,8 @@ func (h Handlers) Do(ctx context.Context, op *Operation, c Call, request any) (a
 	if h[op] == nil {
 		return nil, fmt.Errorf("%w: this node has no handler for %s", ErrInvalid, op.Name)
 	}
-	return h[op](ctx, c, request)
+	if answer, err = h[op](ctx, c, request); err == nil && c.NoPayloads {
+		answer = WithoutPayloads(answer)
+	}
+	return answer, err
 }

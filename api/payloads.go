@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Value is a user's payload in a request or an answer. Give its field the option omitzero. A payload that is compact JSON
@@ -18,15 +19,22 @@ type Conversion struct {
 	Payload func(history.Payload) history.Payload
 	// Failure gets each outermost failure, and must not change it in place. Nil: Payload gets the data of failures.
 	Failure func(*history.Failure) *history.Failure
+	// Omits is set in [Omission]. It also removes the parts of payloads that stand in texts.
+	Omits bool
 }
+
+// Omission leaves all payloads out, the fields with the tag payload:"part", and the inputs that the report of a mismatch
+// quotes. Failures keep their texts, unless those are encrypted.
+var Omission = Conversion{Payload: func(history.Payload) history.Payload { return nil }, Omits: true}
+
+// NoPayloads is the key of the metadata with which a caller sets [Call].NoPayloads.
+const NoPayloads = "reprise-no-payloads"
 
 // Apply returns a copy of a message with the changes.
 func (c Conversion) Apply(message any) any { return c.apply(reflect.ValueOf(message)).Interface() }
 
-// WithoutPayloads returns a copy of a message in which all payloads are absent. Failures keep their texts.
-func WithoutPayloads(message any) any {
-	return Conversion{Payload: func(history.Payload) history.Payload { return nil }}.Apply(message)
-}
+// WithoutPayloads returns a copy of a message after the [Omission].
+func WithoutPayloads(message any) any { return Omission.Apply(message) }
 
 // Readable returns a copy of a message in which each payload that is JSON stands as such, because it has lost its spaces.
 func Readable(message any) any {
@@ -62,7 +70,7 @@ var (
 func (c Conversion) apply(v reflect.Value) reflect.Value {
 	t := v.Type()
 	switch {
-	case !hasPayloads(t) || v.IsZero():
+	case !c.Omits && !hasPayloads(t) || v.IsZero():
 		return v
 	case slices.Contains(payloadTypes, t):
 		return reflect.ValueOf(c.Payload(v.Bytes())).Convert(t)
@@ -71,10 +79,19 @@ func (c Conversion) apply(v reflect.Value) reflect.Value {
 	}
 	out := reflect.New(t).Elem()
 	switch t.Kind() {
+	default:
+		return v
+	case reflect.String:
+		out.SetString(reason.WithoutInputs(v.String()))
+	case reflect.Interface:
+		out.Set(c.apply(v.Elem()))
 	case reflect.Pointer:
 		out.Set(reflect.New(t.Elem()))
 		out.Elem().Set(c.apply(v.Elem()))
 	case reflect.Slice:
+		if t.Elem().Kind() == reflect.Uint8 {
+			return v
+		}
 		out.Set(reflect.MakeSlice(t, v.Len(), v.Len()))
 		for i := range v.Len() {
 			out.Index(i).Set(c.apply(v.Index(i)))
@@ -87,7 +104,9 @@ func (c Conversion) apply(v reflect.Value) reflect.Value {
 	case reflect.Struct:
 		out.Set(v)
 		for f, value := range out.Fields() {
-			if f.IsExported() {
+			if c.Omits && f.Tag.Get("payload") == "part" {
+				value.SetZero()
+			} else if f.IsExported() {
 				value.Set(c.apply(value))
 			}
 		}

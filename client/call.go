@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/codecs"
@@ -300,6 +301,9 @@ func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Ti
 	md := append(make([]string, 0, 10), "taskhub", wiretext.FromHub(c.config.hub), "reprise-leader-timeout", c.searchTime().String())
 	if isDispensable(ctx) {
 		md = append(md, "reprise-dispensable", "true")
+	}
+	if c.noPayloads {
+		md = append(md, api.NoPayloads, "true")
 	}
 	if c.borrowed || reprise.AttemptWithoutKey(ctx).TaskHub != "" {
 		md = append(md, "reprise-by-activity", "true")

@@ -41,6 +41,8 @@ type Client struct {
 	decrypts *envelope.Codec
 	// untyped is set by [Client.Decrypted], also without keys.
 	untyped bool
+	// noPayloads is set by [Client.WithoutPayloads].
+	noPayloads bool
 	// borrowed says that the connections belong to a node or worker; see [From].
 	borrowed bool
 }

@@ -22,6 +22,14 @@ func (c *Client) Decrypted() *Client {
 	return &other
 }
 
+// WithoutPayloads returns a client for tools that show no payloads. Nodes leave inputs, results, states and the items of
+// streams out of their answers to it; see [api.Omission]. What it sends is complete. Both clients share their connections.
+func (c *Client) WithoutPayloads() *Client {
+	other := *c
+	other.noPayloads = true
+	return &other
+}
+
 // decryptsKey is the key of the *envelope.Codec in the context of a call of [Client.Decrypted].
 type decryptsKey struct{}
 

@@ -22,6 +22,9 @@ func Do[Request, Answer any](ctx context.Context, c *Client, op api.Op[Request, 
 	if err = c.operate(ctx, op.Operation, request, &answer); err == nil && c.decrypts != nil {
 		answer = opening(c.decrypts).Apply(answer).(Answer)
 	}
+	if c.noPayloads { // a node of release 0.6 sends them all the same
+		answer = api.WithoutPayloads(answer).(Answer)
+	}
 	return answer, err
 }
 

@@ -35,7 +35,9 @@ func (s *starting) do(ctx context.Context, what call, try attempt) error {
 // repeatsFirst reports whether the run with the ID was started with the same input. The error is [ErrReplaced] if it has
 // continued as new, so that its first input is gone.
 func (s *starting) repeatsFirst(ctx context.Context) (bool, error) {
-	in, err := s.client.Status(ctx, s.id)
+	whole := *s.client
+	whole.noPayloads = false
+	in, err := whole.Status(ctx, s.id)
 	if err != nil {
 		return false, err
 	}

@@ -61,7 +61,7 @@ type Cause struct {
 	LastFailure string `json:"lastFailure,omitempty"`
 	Node        string `json:"node,omitempty"` // it runs the attempt
 	// SealedFailure has the encrypted texts of LastFailure, for a client with the key.
-	SealedFailure Sealed `json:"sealedFailure,omitempty" msgpack:",omitempty"`
+	SealedFailure Sealed `json:"sealedFailure,omitempty" msgpack:",omitempty" payload:"part"`
 	// Token completes the activity from outside.
 	Token string `json:"token,omitempty"`
 	// Overdue is how many functions of the activity run on after their attempt. They count towards

@@ -34,9 +34,9 @@ const MaxQueuedOperations = 50
 
 // QueuedOperation is an operation or a lock request that waits for an entity.
 type QueuedOperation struct {
-	Operation string     `json:"operation,omitempty"` // empty: a lock request
-	From      InstanceID `json:"from,omitempty"`      // the orchestration that waits for the answer
-	Client    bool       `json:"client,omitempty"`    // a client has called the operation
-	Time      time.Time  `json:"time"`                // when it arrived, or is due
-	Input     string     `json:"input,omitempty"`     // shortened
+	Operation string     `json:"operation,omitempty"`            // empty: a lock request
+	From      InstanceID `json:"from,omitempty"`                 // the orchestration that waits for the answer
+	Client    bool       `json:"client,omitempty"`               // a client has called the operation
+	Time      time.Time  `json:"time"`                           // when it arrived, or is due
+	Input     string     `json:"input,omitempty" payload:"part"` // shortened
 }

@@ -45,8 +45,8 @@ type Line struct {
 	// Target is the other instance that the event is about.
 	Target history.InstanceID `json:"target,omitempty"`
 	// Input, Output and Failure are shortened to 2 KiB. An outcome also has the input of its step.
-	Input   string `json:"input,omitempty"`
-	Output  string `json:"output,omitempty"`
+	Input   string `json:"input,omitempty" payload:"part"`
+	Output  string `json:"output,omitempty" payload:"part"`
 	Failure string `json:"failure,omitempty"`
 }
 

@@ -14,6 +14,7 @@
 //     and when it was first sent, in nanoseconds since 1970; see leader.RequestIdentity
 //   - reprise-cluster: if it is set, any other cluster refuses a message or a call with a receipt
 //   - reprise-dispensable: if it is set, a read is refused first under overload
+//   - reprise-no-payloads: if it is set, the answer has no payloads; see api.Omission
 //   - reprise-by-activity: if it is set, a freeze accepts the request until all activities have ended
 //
 // If a call fails, the trailer reprise-error has the code of the error; see api.Code.

@@ -79,6 +79,7 @@ func (s *Server) operate(ctx context.Context, req *operationRequest) (any, error
 // operationCall reads the metadata of a call.
 func operationCall(ctx context.Context, op *api.Operation) (call api.Call, err error) {
 	call.Run, call.Trace = run(ctx), traceOf(ctx, nil)
+	call.NoPayloads = omitsPayloads(ctx)
 	if op.Need.Where == api.InHub {
 		if call.Hub, err = taskHub(ctx); err != nil {
 			return call, err

@@ -241,6 +241,9 @@ func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 
 // doUnary does a call of a unary method, whether it came alone or on a stream of calls.
 func (s *Server) doUnary(ctx context.Context, log *slog.Logger, method string, req any, handler grpc.UnaryHandler) (answer any, trailer metadata.MD, err error) {
+	if omitsPayloads(ctx) {
+		handler = omittingHandler(handler)
+	}
 	s.metrics.around(method, func() error {
 		answer, trailer, err = s.do(ctx, log, s.callOf(ctx, method, req), req, func(ctx context.Context) (any, error) {
 			return s.shedder.do(ctx, method, func(ctx context.Context) (any, error) { return s.within(ctx, method, req, handler) })
@@ -259,6 +262,9 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 				return err
 			}
 			read = stream.RecvMsg
+		}
+		if omitsPayloads(stream.Context()) {
+			stream = omittingStream{stream}
 		}
 		call := s.callOf(stream.Context(), info.FullMethod, req)
 		call.Long = true

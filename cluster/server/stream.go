@@ -27,6 +27,7 @@ func streamHistory(b Backend, m *durabletask.StreamInstanceHistoryRequest, out g
 		return err
 	}
 	req := leader.HistoryRequest{Instance: ref, Run: run(ctx), Execution: history.ExecutionID(m.GetExecutionId().GetValue()), Earlier: true}
+	req.Outline = omitsPayloads(ctx) // the store has a repeated input once, and a read would make a copy for each event
 	chunk, size := &durabletask.HistoryChunk{}, 0
 	convert := (&wire.SDKHistory{Instance: ref.ID}).Next
 	if ours {
@@ -38,6 +39,9 @@ func streamHistory(b Backend, m *durabletask.StreamInstanceHistoryRequest, out g
 			return fmt.Errorf("read history of %q: %w", ref.ID, err)
 		}
 		for _, e := range page.Events {
+			if req.Outline {
+				e = eventWithoutPayloads(e)
+			}
 			w, err := convert(e)
 			if err != nil {
 				return fmt.Errorf("read history of %q: %w", ref.ID, err)

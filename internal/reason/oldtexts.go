@@ -1,6 +1,7 @@
 package reason
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -83,9 +84,29 @@ var (
 	unreadMessage = regexp.MustCompile(`it does not read the (?:event|update) "`)
 )
 
+// The words between the parts of the text for [Mismatch].
+const says, does, at = " the history says: ", "; the code does: ", " (at "
+
+// WithoutInputs returns a text in which the report of a [Mismatch], if there is one, only names the two steps. The report
+// may be cut short.
+func WithoutInputs(text string) string {
+	before, sides, found := strings.Cut(text, says)
+	if !found {
+		return text
+	}
+	recorded, decided, _ := ReadMismatch(text)
+	site := endingSite.FindString(sides)
+	if site == "" {
+		return before + says + cmp.Or(BriefStep(sides), "nothing")
+	}
+	return before + says + cmp.Or(recorded, "nothing") + does + cmp.Or(decided, "nothing") + site
+}
+
+// endingSite matches the end of the report, and of a sentence around it.
+var endingSite = regexp.MustCompile(` \(at [^"()]*\)\.?$`)
+
 // ReadMismatch reads the text of a row for [Mismatch] that has no fields.
 func ReadMismatch(text string) (recorded, decided, site string) {
-	const says, does, at = " the history says: ", "; the code does: ", " (at "
 	_, sides, _ := strings.Cut(text, says)
 	end := strings.LastIndex(sides, at)
 	if end < 0 {

@@ -33,6 +33,9 @@ type Target struct {
 	options   []client.Option // of the running command, without its token
 	// Anonymous is set for a command that shows no token.
 	Anonymous bool
+	// Serves is set for a command that makes calls for others. It applies [Target.Limit] and [Target.Explain] to each.
+	Serves     bool
+	noPayloads bool
 }
 
 // Flags adds the flags to a command.
@@ -42,6 +45,7 @@ func (t *Target) Flags(cmd *cobra.Command) {
 	f.BoolVar(&t.givenOnly, "given-addresses-only", false, "call no other nodes than those of --address, so that a proxy there sees all calls")
 	f.StringVar(&t.Hub, "task-hub", string(history.DefaultTaskHub), "task hub, a namespace for instance IDs")
 	OutputFlag(cmd, &t.Output)
+	f.BoolVar(&t.noPayloads, "no-payloads", false, "leave inputs, results and states out; the cluster does not send them")
 	f.DurationVar(&t.timeout, "timeout", 0, "give up after this time (exit code 6); 0: no limit")
 	settings.TLSFlags(cmd.Flags(), &t.tls.cert, &t.tls.key, &t.tls.ca)
 	f.StringVar(&t.tokenFile, "token-file", "", "`file` with the token that says who you are")
@@ -82,12 +86,8 @@ func (t *Target) Asks(do func(ctx context.Context, c *client.Client, args []stri
 			options = append(options, client.WithGivenAddressesOnly())
 		}
 		t.options = slices.Clip(options)
-		ctx := cmd.Context()
-		if t.timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeoutCause(ctx, t.timeout, &timeoutError{t.timeout})
-			defer cancel()
-		}
+		ctx, cancel := t.Limit(cmd.Context())
+		defer cancel()
 		token, err := t.token(ctx)
 		if err != nil {
 			return err
@@ -102,19 +102,45 @@ func (t *Target) Asks(do func(ctx context.Context, c *client.Client, args []stri
 		if err != nil {
 			return Usage("%w", err)
 		}
-		err = do(ctx, c.Decrypted(), args)
+		if c = c.Decrypted(); t.noPayloads {
+			c = c.WithoutPayloads()
+		}
+		if t.Serves {
+			ctx = cmd.Context()
+		}
+		err = do(ctx, c, args)
 		_ = c.Close() // no call is under way
-		if hub := history.TaskHub(t.Hub); hub != history.DefaultTaskHub && errors.Is(err, client.ErrNotFound) {
-			err = fmt.Errorf("%w in task hub %q", err, hub)
-		}
-		if errors.Is(err, client.ErrTLS) {
-			err = fmt.Errorf("%w; %s", err, t.tls.advice())
-		}
-		if errors.Is(err, client.ErrUnauthenticated) && !t.HasIdentity() {
-			err = fmt.Errorf(`%w; set --token-file, or run "reprise login"`, err)
-		}
-		return err
+		return t.Explain(err)
 	}
+}
+
+// Limit returns a context that ends after --timeout.
+func (t *Target) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if t.timeout == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, t.timeout, &timeoutError{t.timeout})
+}
+
+// Explain adds to the error of a call which flag may be its cause.
+func (t *Target) Explain(err error) error {
+	switch hub := history.TaskHub(t.Hub); {
+	case hub != history.DefaultTaskHub && errors.Is(err, client.ErrNotFound):
+		return fmt.Errorf("%w in task hub %q", err, hub)
+	case errors.Is(err, client.ErrTLS):
+		return fmt.Errorf("%w; %s", err, t.tls.advice())
+	case errors.Is(err, client.ErrUnauthenticated) && !t.HasIdentity():
+		return fmt.Errorf(`%w; set --token-file, or run "reprise login"`, err)
+	}
+	return err
+}
+
+// NeedPayloads refuses --no-payloads for something that would be useless or wrong without them.
+func (t *Target) NeedPayloads(what string) error {
+	if t.noPayloads {
+		return Usage("%s needs the payloads; add --no-payloads=false, or leave that flag out", what)
+	}
+	return nil
 }
 
 // TryToken returns nil if the cluster knows the owner of a token, with any role. Call it within [Target.Asks].

@@ -37,6 +37,9 @@ func HistoryCommand(p *cli.Program) *cobra.Command {
 			return orNoExecution(printHistoryLines(ctx, p, c, history.InstanceID(args[0]), history.ExecutionID(execution), page, t.Output == "json"), execution)
 		}
 		if file != "" {
+			if err := t.NeedPayloads("--export"); err != nil {
+				return err
+			}
 			return orNoExecution(exportHistory(ctx, c, history.InstanceID(args[0]), history.ExecutionID(execution), file), execution)
 		}
 		events, position := cli.JSONArray{To: p.Stdout}, 0

@@ -35,6 +35,9 @@ The history goes to testdata/repro, with all inputs and results.`,
 	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` of the Go package")
 	cmd.Flags().StringVar(&registry, "registry", "", "Go `expression` for your *reprise.Registry (default: call the function of the package that makes or fills one)")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if err := t.NeedPayloads("the test"); err != nil {
+			return err
+		}
 		in, err := c.Status(ctx, history.InstanceID(args[0]))
 		if err != nil {
 			return err

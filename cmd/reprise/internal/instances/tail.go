@@ -51,6 +51,9 @@ With -o json, each item and each retraction is a line with its cursor.`,
 		if p.RawText && t.Output == "json" {
 			return cli.Usage("--raw is for text; -o json has the exact values already")
 		}
+		if err := t.NeedPayloads("tail"); err != nil {
+			return err
+		}
 		id := history.InstanceID(args[0])
 		name, err := chooseStream(ctx, p, c, id, strings.Join(args[1:], ""), !noWait)
 		if err != nil {
