@@ -68,8 +68,8 @@ func (s Subject) Slot(hub history.TaskHub) history.Slot {
 	return 0
 }
 
-// Check returns [ErrInvalid] if the ID of an instance or an entity in a request is not valid. An instanceId with the
-// tag or:"entityId" may name either.
+// Check returns [ErrInvalid] if the ID of an instance or an entity in a request is not valid, or a text is not UTF-8.
+// An instanceId with the tag or:"entityId" may name either.
 func Check(request any) error {
 	for _, f := range textFields(request) {
 		var err error
@@ -85,6 +85,9 @@ func Check(request any) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
+	}
+	if err := checkText(reflect.ValueOf(request)); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return nil
 }

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -16,25 +15,21 @@ const createPause = 100 * time.Millisecond
 
 // CreateCluster makes nodes that only join create a cluster, and returns when it exists. It waits until at
 // least so many nodes have met, and all addresses that they join have answered. Give the number of all
-// nodes. If the nodes have a cluster, it changes nothing and succeeds.
+// nodes. If the nodes have a cluster, it changes nothing and succeeds. Created is false then, or if an answer was lost.
 //
 // If ctx has a deadline, it also waits for the first node to answer. It calls waiting, which may be nil,
 // whenever it waits for something else than before.
 func (c *Client) CreateCluster(ctx context.Context, nodes int, waiting func(reason string)) (done Creation, _ error) {
-	what := c.general("create-cluster", "create the cluster")
-	if nodes < 1 || nodes > math.MaxInt32 {
-		return done, what.failed(fmt.Errorf("%w: it cannot have %d nodes", ErrInvalid, nodes))
-	}
 	_, limited := ctx.Deadline()
 	for last := ""; ; {
-		m, err := ask(ctx, c, what, reprisev1.NewCreateServiceClient, reprisev1.CreateServiceClient.CreateCluster, &reprisev1.CreateClusterRequest{Nodes: int32(nodes)})
-		done = Creation{ClusterID: m.GetClusterId(), Created: done.Created || m.GetProposed()}
-		reason := m.GetWaitsFor()
+		now, err := Do(ctx, c, api.CreateCluster, api.CreateClusterRequest{Nodes: nodes})
+		done = Creation{ClusterID: now.ClusterID, Created: done.Created || now.Created}
+		reason := now.WaitsFor
 		switch {
 		case done.ClusterID != "":
 			return done, nil
 		case ctx.Err() != nil && last != "":
-			return Creation{}, fmt.Errorf("%s: %w; %s", what.what, context.Cause(ctx), last)
+			return Creation{}, fmt.Errorf("create cluster: %w; %s", context.Cause(ctx), last)
 		case err == nil:
 		case limited && ctx.Err() == nil && errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTLS):
 			reason = err.Error()

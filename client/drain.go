@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -20,7 +20,7 @@ const drainPause = 500 * time.Millisecond
 //
 // Errors: [ErrNoNode]; [ErrRefused] if no other node could take over, or if somebody undoes the drain meanwhile.
 func (c *Client) DrainNode(ctx context.Context, name string, waiting func(reasons []string)) error {
-	version, err := c.setDrain(ctx, name, false)
+	drained, err := Do(ctx, c, api.DrainNode, api.NodeName{Node: name})
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (c *Client) DrainNode(ctx context.Context, name string, waiting func(reason
 			return fmt.Errorf("wait for the drain of %s: %w", name, err)
 		}
 		switch i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Name == name }); {
-		case d.Layout < version: // this node has not heard of the drain
+		case d.Layout < drained.Layout: // this node has not heard of the drain
 		case i < 0:
 			return fmt.Errorf("wait for the drain of %s: %w: it was removed", name, ErrNoNode)
 		case !d.Nodes[i].Drained:
@@ -50,22 +50,12 @@ func (c *Client) DrainNode(ctx context.Context, name string, waiting func(reason
 
 // BeginDrain is [Client.DrainNode] without the wait. [Client.Cluster] shows what the node still does.
 func (c *Client) BeginDrain(ctx context.Context, name string) error {
-	_, err := c.setDrain(ctx, name, false)
+	_, err := Do(ctx, c, api.DrainNode, api.NodeName{Node: name})
 	return err
 }
 
 // UndoDrain gives a drained node work again. It changes nothing if the node is not drained. Error: [ErrNoNode].
 func (c *Client) UndoDrain(ctx context.Context, name string) error {
-	_, err := c.setDrain(ctx, name, true)
+	_, err := Do(ctx, c, api.UndoDrain, api.NodeName{Node: name})
 	return err
-}
-
-// setDrain returns the version of a layout that has the change.
-func (c *Client) setDrain(ctx context.Context, name string, undo bool) (uint64, error) {
-	what := c.general("drain-node", "drain %s", name)
-	if undo {
-		what = c.general("undo-drain", "undo the drain of %s", name)
-	}
-	m, err := ask(ctx, c, what, reprisev1.NewDrainServiceClient, reprisev1.DrainServiceClient.DrainNode, &reprisev1.DrainNodeRequest{Node: name, Undo: undo})
-	return m.GetLayout(), err
 }

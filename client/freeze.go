@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -32,25 +31,23 @@ func (c *Client) FreezeCluster(ctx context.Context) error {
 
 // BeginFreeze is [Client.FreezeCluster] without the wait. It returns the version of a layout that has the freeze.
 func (c *Client) BeginFreeze(ctx context.Context) (version uint64, err error) {
-	what := c.general("freeze-cluster", "freeze the cluster")
-	m, err := ask(ctx, c, what, reprisev1.NewFreezeServiceClient, reprisev1.FreezeServiceClient.FreezeCluster, &reprisev1.FreezeClusterRequest{})
-	return m.GetLayout(), err
+	begun, err := Do(ctx, c, api.FreezeCluster, api.None{})
+	return begun.Layout, err
 }
 
 // AwaitFreeze waits until the cluster stands still. version is from [Client.BeginFreeze]. If waiting is not nil, it
 // is called again and again with some of the work that has not ended.
 func (c *Client) AwaitFreeze(ctx context.Context, version uint64, waiting func(reasons []string)) error {
-	what := c.general("await-freeze", "wait for the freeze")
 	for {
-		m, err := ask(ctx, c, what, reprisev1.NewFreezeServiceClient, reprisev1.FreezeServiceClient.DescribeFreeze, &reprisev1.DescribeFreezeRequest{Layout: version})
-		if len(m.GetWaitsFor()) == 0 {
+		freeze, err := Do(ctx, c, api.DescribeFreeze, api.LayoutVersion{Layout: version})
+		if len(freeze.WaitsFor) == 0 {
 			return err
 		}
 		if waiting != nil {
-			waiting(m.GetWaitsFor())
+			waiting(freeze.WaitsFor)
 		}
 		if !chans.Sleep(ctx, freezePause) {
-			return fmt.Errorf("wait for the freeze: %s: %w", m.GetWaitsFor()[0], ctx.Err())
+			return fmt.Errorf("wait for the freeze: %s: %w", freeze.WaitsFor[0], ctx.Err())
 		}
 	}
 }
@@ -58,7 +55,6 @@ func (c *Client) AwaitFreeze(ctx context.Context, version uint64, waiting func(r
 // ThawCluster ends a freeze, also one that is not complete. It changes nothing if there is none.
 // Never thaw a cluster whose work a restored one has taken over.
 func (c *Client) ThawCluster(ctx context.Context) error {
-	what := c.general("thaw-cluster", "thaw the cluster")
-	_, err := ask(ctx, c, what, reprisev1.NewFreezeServiceClient, reprisev1.FreezeServiceClient.ThawCluster, &reprisev1.ThawClusterRequest{})
+	_, err := Do(ctx, c, api.ThawCluster, api.None{})
 	return err
 }

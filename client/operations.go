@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api"
@@ -30,7 +32,7 @@ func Do[Request, Answer any](ctx context.Context, c *Client, op api.Op[Request, 
 
 func (c *Client) operate(ctx context.Context, op *api.Operation, request, answer any) error {
 	what := c.callOf(op, request)
-	if err := api.Check(request); err != nil { // JSON would change an ID that is not UTF-8
+	if err := api.Check(request); err != nil {
 		return &callError{what.failed(err).Error(), ErrInvalid}
 	}
 	if c.decrypts != nil {
@@ -40,17 +42,20 @@ func (c *Client) operate(ctx context.Context, op *api.Operation, request, answer
 	if err != nil {
 		return what.failed(fmt.Errorf("%w: %w", ErrInvalid, err))
 	}
-	var reply wrapperspb.BytesValue
-	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
-		return conn.Invoke(ctx, op.GRPCMethod(), wrapperspb.Bytes(data), &reply, opts...)
+	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
+		var reply wrapperspb.BytesValue
+		err := conn.Invoke(ctx, op.GRPCMethod(), wrapperspb.Bytes(data), &reply, opts...)
+		if older := release06[op]; older != nil && status.Code(err) == codes.Unimplemented {
+			return older(ctx, conn, request, answer, opts...)
+		}
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal(reply.Value, answer); err != nil {
+			return status.Errorf(codes.Internal, "read the answer: %v", err)
+		}
+		return nil
 	})
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(reply.Value, answer); err != nil {
-		return what.failed(fmt.Errorf("read the answer: %w", err))
-	}
-	return nil
 }
 
 // callOf returns the call for a request. All of it follows from the row of the operation, and from the request's subject.

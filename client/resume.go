@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/api/reprisev1"
 )
 
 // ErrPaused: the cluster was restored with a pause, and [Client.ResumeCluster] has not been called. Nothing
@@ -14,7 +13,6 @@ var ErrPaused = api.Errorf(api.CodePaused, "%w: the cluster is paused", ErrRefus
 // ResumeCluster lets a cluster run that was restored with a pause; see [Cluster].Paused. That cannot be undone.
 // It changes nothing if the cluster is not paused.
 func (c *Client) ResumeCluster(ctx context.Context) error {
-	what := c.general("resume-cluster", "resume the cluster")
-	_, err := ask(ctx, c, what, reprisev1.NewResumeServiceClient, reprisev1.ResumeServiceClient.ResumeCluster, &reprisev1.ResumeClusterRequest{})
+	_, err := Do(ctx, c, api.ResumeCluster, api.None{})
 	return err
 }

@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
-	"math"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -104,8 +102,7 @@ func (c *Client) rememberedRun(ctx context.Context, name, orchestrator string) (
 // Create creates a schedule. The error is [ErrExists] if one has the name, and [ErrInvalid] if something is
 // wrong with the new one. The text says what.
 func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
-	_, err := ask(ctx, s.client, s.changes("create", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.CreateSchedule,
-		&reprisev1.CreateScheduleRequest{Spec: wire.FromScheduleSpec(spec)})
+	_, err := Do(ctx, s.client, api.CreateSchedule, api.ScheduleRequest{Schedule: spec.Name, Spec: spec})
 	return err
 }
 
@@ -113,35 +110,20 @@ func (s *Schedules) Create(ctx context.Context, spec schedule.Spec) error {
 // it is paused. If there is no schedule with the name, Replace creates one. A schedule that code declares then
 // stops following that code; see [Schedules.Reset].
 func (s *Schedules) Replace(ctx context.Context, spec schedule.Spec) error {
-	_, err := ask(ctx, s.client, s.changes("replace", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ReplaceSchedule,
-		&reprisev1.ReplaceScheduleRequest{Spec: wire.FromScheduleSpec(spec)})
+	_, err := Do(ctx, s.client, api.ReplaceSchedule, api.ScheduleRequest{Schedule: spec.Name, Spec: spec})
 	return err
-}
-
-// Declare is what a worker does with a [reprise.Schedule] of its release. It reports whether that has created or changed
-// the schedule.
-func (s *Schedules) Declare(ctx context.Context, spec schedule.Spec, release string) (changed bool, err error) {
-	m, err := ask(ctx, s.client, s.changes("declare", spec.Name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.DeclareSchedule,
-		&reprisev1.DeclareScheduleRequest{Spec: wire.FromScheduleSpec(spec), Release: release})
-	return m.GetChanged(), err
 }
 
 // Reset gives up what [Schedules.Replace] has changed in a schedule that code declares. A program that runs then gives it
 // the declared settings, usually within 30 seconds. The error is [ErrInvalid] if no code has declared it.
 func (s *Schedules) Reset(ctx context.Context, name string) error {
-	_, err := ask(ctx, s.client, s.changes("reset", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ResetSchedule,
-		&reprisev1.ResetScheduleRequest{Name: name})
+	_, err := Do(ctx, s.client, api.ResetSchedule, api.ScheduleName{Schedule: name})
 	return err
 }
 
 // Get returns a schedule with its next times, its last runs, and warnings about its times.
 func (s *Schedules) Get(ctx context.Context, name string) (schedule.View, error) {
-	m, err := ask(ctx, s.client, s.client.general("schedule", "read schedule %q", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.GetSchedule,
-		&reprisev1.GetScheduleRequest{Name: name})
-	if err != nil {
-		return schedule.View{}, err
-	}
-	return wire.Schedule(m), nil
+	return Do(ctx, s.client, api.GetSchedule, api.ScheduleName{Schedule: name})
 }
 
 // List yields all schedules. An error ends the loop.
@@ -168,67 +150,52 @@ func (s *Schedules) List(ctx context.Context) iter.Seq2[schedule.View, error] {
 // Page returns a page of the schedules, in no useful order. cursor is next of the page before, or empty; next is
 // empty after the last page. A page has at most 100, which is also what limit 0 means.
 func (s *Schedules) Page(ctx context.Context, cursor string, limit int) (views []schedule.View, next string, err error) {
-	m, err := ask(ctx, s.client, s.client.general("schedules", "list schedules"), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ListSchedules,
-		&reprisev1.ListSchedulesRequest{Cursor: cursor, Limit: int32(min(limit, math.MaxInt32))})
-	for _, one := range m.GetSchedules() {
-		views = append(views, wire.Schedule(one))
-	}
-	return views, m.GetCursor(), err
+	page, err := Do(ctx, s.client, api.ListSchedules, api.SchedulesQuery{Cursor: cursor, Limit: limit})
+	return page.Schedules, page.Cursor, err
 }
 
 // Pause stops a schedule until [Schedules.Resume]. What it has started runs on. The reason is for people.
 func (s *Schedules) Pause(ctx context.Context, name, reason string) error {
-	_, err := ask(ctx, s.client, s.changes("pause", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.PauseSchedule,
-		&reprisev1.PauseScheduleRequest{Name: name, Reason: reason})
+	_, err := Do(ctx, s.client, api.PauseSchedule, api.PauseScheduleRequest{Schedule: name, Reason: reason})
 	return err
 }
 
 // Resume lets a paused schedule go on. The times of the pause are missed times; [schedule.Missed] says what
 // happens to them.
 func (s *Schedules) Resume(ctx context.Context, name string) error {
-	_, err := ask(ctx, s.client, s.changes("resume", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ResumeSchedule,
-		&reprisev1.ResumeScheduleRequest{Name: name})
+	_, err := Do(ctx, s.client, api.ResumeSchedule, api.ScheduleName{Schedule: name})
 	return err
 }
 
 // Trigger runs a schedule now. It returns the ID of the new orchestration. That is empty if an entity got a
 // signal, or if the run waits for the one before.
 func (s *Schedules) Trigger(ctx context.Context, name string) (history.InstanceID, error) {
-	m, err := ask(ctx, s.client, s.changes("trigger", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.TriggerSchedule,
-		&reprisev1.TriggerScheduleRequest{Name: name})
-	return history.InstanceID(m.GetInstanceId()), err
+	run, err := Do(ctx, s.client, api.TriggerSchedule, api.ScheduleName{Schedule: name})
+	return run.Instance, err
 }
 
 // BackfillOption configures [Schedules.Backfill].
-type BackfillOption func(*reprisev1.BackfillScheduleRequest)
+type BackfillOption func(*api.BackfillRequest)
 
 // RunAgain makes a backfill also run times that have run before.
-func RunAgain() BackfillOption { return func(r *reprisev1.BackfillScheduleRequest) { r.Again = true } }
+func RunAgain() BackfillOption { return func(r *api.BackfillRequest) { r.Again = true } }
 
 // OnlyCount makes a backfill only return how many times would run. That needs only the role read.
-func OnlyCount() BackfillOption { return func(r *reprisev1.BackfillScheduleRequest) { r.Count = true } }
+func OnlyCount() BackfillOption { return func(r *api.BackfillRequest) { r.DryRun = true } }
 
 // Backfill runs a schedule for the past times in a period that have not run. Both ends belong to the period.
 // It returns how many times will run, one after the other.
 func (s *Schedules) Backfill(ctx context.Context, name string, from, to time.Time, opts ...BackfillOption) (times int64, err error) {
-	req := &reprisev1.BackfillScheduleRequest{Name: name, From: wire.FromTime(from), To: wire.FromTime(to)}
+	request := api.BackfillRequest{Schedule: name, From: from, To: to}
 	for _, opt := range opts {
-		opt(req)
+		opt(&request)
 	}
-	m, err := ask(ctx, s.client, s.changes("backfill", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.BackfillSchedule, req)
-	return m.GetTimes(), err
+	done, err := Do(ctx, s.client, api.BackfillSchedule, request)
+	return done.Times, err
 }
 
 // Delete deletes a schedule. What it has started runs on.
 func (s *Schedules) Delete(ctx context.Context, name string) error {
-	_, err := ask(ctx, s.client, s.changes("delete", name), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.DeleteSchedule,
-		&reprisev1.DeleteScheduleRequest{Name: name})
+	_, err := Do(ctx, s.client, api.DeleteSchedule, api.ScheduleName{Schedule: name})
 	return err
-}
-
-// changes returns a call that changes a schedule.
-func (s *Schedules) changes(action, name string) call {
-	what := s.client.general("schedule", "%s schedule %q", action, name)
-	what.identity = true
-	return what
 }

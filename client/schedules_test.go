@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -15,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// scheduleNode has two schedules, on two pages.
+// scheduleNode is of release 0.6. It has two schedules, on two pages.
 type scheduleNode struct {
 	reprisev1.UnimplementedScheduleServiceServer
 	created []*reprisev1.ScheduleSpec
@@ -42,18 +41,7 @@ func (n *scheduleNode) CreateSchedule(ctx context.Context, m *reprisev1.CreateSc
 	return &reprisev1.CreateScheduleResponse{}, nil
 }
 
-func (n *scheduleNode) BackfillSchedule(_ context.Context, m *reprisev1.BackfillScheduleRequest) (*reprisev1.BackfillScheduleResponse, error) {
-	if !m.GetAgain() || !m.GetCount() || m.GetTo().AsTime().Sub(m.GetFrom().AsTime()) != time.Hour {
-		return nil, status.Error(codes.InvalidArgument, m.String())
-	}
-	return &reprisev1.BackfillScheduleResponse{Times: 4}, nil
-}
-
-func (n *scheduleNode) TriggerSchedule(context.Context, *reprisev1.TriggerScheduleRequest) (*reprisev1.TriggerScheduleResponse, error) {
-	return nil, status.Error(codes.NotFound, "no such schedule")
-}
-
-func TestSchedules(t *testing.T) {
+func TestSchedulesOnRelease06(t *testing.T) {
 	n := &fakeNode{}
 	c, ctx := connect(t, []*fakeNode{n}), t.Context()
 
@@ -85,10 +73,7 @@ func TestSchedules(t *testing.T) {
 		t.Errorf("listed %q", names)
 	}
 
-	if times, err := c.Schedules().Backfill(ctx, "nightly", time.Unix(0, 0), time.Unix(3600, 0), RunAgain(), OnlyCount()); times != 4 || err != nil {
-		t.Errorf("backfill: %d, %v", times, err)
-	}
-	if _, err := c.Schedules().Trigger(ctx, "none"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("trigger: %v", err)
+	if _, err := c.Schedules().Trigger(ctx, "nightly"); !errors.Is(err, ErrNotSupported) {
+		t.Errorf("a call that no upgrade needs: %v", err)
 	}
 }

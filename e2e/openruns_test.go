@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"slices"
@@ -250,10 +251,20 @@ func (s *openStory) awaitHeld(runs []string) {
 func (s *openStory) awaitWaiters(key string, count int) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprint(count, " runs wait for ", key), func() bool {
-		d, err := s.api.Queues().Get(s.ctx, history.QueueQuery{Queue: openLine.Name(), Key: &key})
-		s.must(err)
-		return len(d.Waiters) == count
+		return s.manage("waiters", openLine.Name(), key) == fmt.Sprint(count)
 	})
+}
+
+// manage makes one of the [operatorCalls] on the first node, with the client of the release that this node runs.
+func (s *openStory) manage(name string, args ...string) string {
+	s.t.Helper()
+	address := s.cluster.Nodes[0].APIAddr()
+	answer, err := callNode(s.ctx, address, name, args...)
+	if errors.Is(err, client.ErrNotSupported) {
+		answer, err = callAsPrevious(s.ctx, s.t, address, name, args...)
+	}
+	s.must(err)
+	return answer
 }
 
 func (s *openStory) ends(id string, status history.Status) {

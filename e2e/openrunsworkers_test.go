@@ -54,7 +54,7 @@ func awaitFailure(s *openStory, id string) { s.ends(id, history.Failed) }
 func rewindRun(undone history.Undone) operation {
 	return func(s *openStory, id string) {
 		awaitFailure(s, id)
-		s.must(s.api.RewindWith(s.ctx, history.InstanceID(id), client.RewindOptions{Undone: undone}))
+		s.manage("rewind", id, string(undone))
 	}
 }
 
@@ -84,7 +84,7 @@ func TestOpenRunsOnWorkers(t *testing.T) {
 			t.Parallel() // they mostly wait
 			waves := []string{belowLevel, onOldWorkers, onNewWorkers}
 			s := startOpenStory(t, testcluster.Config{Nodes: 3, Role: "plain node", Program: old}, waves)
-			s.must(s.api.SetCanary(s.ctx, history.Canary{Release: "v2", Percent: 50}))
+			s.manage("canary", "v2")
 			oldWorkers := []*testcluster.Cluster{s.addWorker("v1", old, inOldEdition(edition)), s.addWorker("v2", old, inOldEdition(edition))}
 			for _, wave := range waves {
 				s.openOnWorkers(wave)
@@ -126,11 +126,7 @@ func (s *openStory) addWorker(release, program string, env ...string) *testclust
 	w, err := testcluster.Start(s.ctx, testcluster.Config{Dir: dir, Nodes: 1, Role: openWorkerRole, Program: program, Extra: s.bankURL, Env: env})
 	s.must(err)
 	s.t.Cleanup(w.Close)
-	eventually(s.t, release+" has connected", func() bool {
-		known, err := s.api.Releases(s.ctx)
-		s.must(err)
-		return slices.ContainsFunc(known.All, func(r history.ReleaseUse) bool { return r.Release == release && r.Workers > 0 })
-	})
+	eventually(s.t, release+" has connected", func() bool { return s.manage("connected", release) == "true" })
 	return w
 }
 

@@ -3,11 +3,13 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -30,8 +32,8 @@ func previousRelease(t *testing.T) releases.Release {
 	return all[len(all)-1]
 }
 
-// todaysCode are the files that the nodes of the previous release get from this one.
-var todaysCode = []string{"lifebank_test.go", "openrunscode_test.go"}
+// todaysCode are the files that the program of the previous release gets from this one.
+var todaysCode = []string{"lifebank_test.go", "openrunscode_test.go", "operatorcalls_test.go", "upgradecalls_test.go"}
 
 // oldEdition is the environment variable with the edition of a registry of release 0.6.
 const oldEdition = "E2E_OLD_EDITION"
@@ -41,10 +43,26 @@ func inOldEdition(n int) string { return fmt.Sprint(oldEdition, "=", n) }
 // awaitEnd is the name by which that code calls a function that the previous release has in another package.
 var awaitEnd = oldruns.AwaitEnd
 
+// oldCall is the first argument with which the previous program makes one of the [operatorCalls].
+const oldCall = "call-node"
+
+// callAsPrevious is [callNode] with the client of the previous release.
+func callAsPrevious(ctx context.Context, t *testing.T, address, name string, args ...string) (string, error) {
+	var answer, failure strings.Builder
+	call := exec.CommandContext(ctx, previousProgram(t), append([]string{oldCall, address, name}, args...)...)
+	call.Stdout, call.Stderr = &answer, &failure
+	if err := call.Run(); err != nil {
+		return "", fmt.Errorf("%w: %s", err, &failure)
+	}
+	return answer.String(), nil
+}
+
 // oldRoles run that code. They take the process over before the TestMain of the previous release runs.
 const oldRoles = `package e2e
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"strconv"
 
@@ -63,6 +81,14 @@ func chosenEdition() reprise.RegistryOption {
 }
 
 func init() {
+	if len(os.Args) > 3 && os.Args[1] == "` + oldCall + `" {
+		answer, err := callNode(context.Background(), os.Args[2], os.Args[3], os.Args[4:]...)
+		if err != nil {
+			testcluster.Fatal(err)
+		}
+		fmt.Print(answer)
+		os.Exit(0)
+	}
 	openRuns := func(r *reprise.Registry) {
 		chosenEdition()(r)
 		bindOpenRuns(r)
@@ -84,7 +110,7 @@ var previous struct {
 }
 
 // previousProgram builds this package's test program as of the previous release at the first call, and returns its
-// path. It only runs as a node or a worker, with the same orchestrators as the nodes of this program.
+// path. It runs as a caller, or as a node or a worker with the same orchestrators as the nodes of this program.
 func previousProgram(t *testing.T) string {
 	t.Helper()
 	releases.NeedHistory(t)

@@ -45,7 +45,8 @@ func TestUpgrade(t *testing.T) {
 	if _, err := newest.UpgradeCluster(ctx); !errors.Is(err, client.ErrRefused) {
 		t.Errorf("raise the format level while two nodes have the old release: %v, want %v", err, client.ErrRefused)
 	}
-	tryCalls(ctx, t, c.Nodes[0], c.Nodes[2])
+	tryCalls(ctx, t, c.Nodes[0])
+	tryOtherRelease(ctx, t, c.Nodes[0], c.Nodes[2], strings.Join([]string{layout.Release, old.Name, old.Name}, " "))
 	s.redoSaga("before")
 	s.failSaga("mixed")
 
@@ -78,6 +79,40 @@ func TestUpgrade(t *testing.T) {
 	v := judge(ctx, t, api, ledger, starts)
 	report(t, v, ledger, starts)
 	s.must(worker.Died())
+}
+
+// tryCalls makes each of the [forwardedCalls] on a node of this release.
+func tryCalls(ctx context.Context, t *testing.T, n *testcluster.Node) {
+	t.Helper()
+	if _, err := callNode(ctx, n.APIAddr(), "forwarded"); err != nil {
+		t.Errorf("on %s: %v", n.Name(), err)
+	}
+}
+
+// tryOtherRelease checks what the programs of each release can do on a node of the other one.
+func tryOtherRelease(ctx context.Context, t *testing.T, upgraded, behind *testcluster.Node, releases string) {
+	t.Helper()
+	if _, err := callAsPrevious(ctx, t, behind.APIAddr(), "forwarded"); err != nil {
+		t.Errorf("on %s: %v", behind.Name(), err)
+	}
+	for who, call := range map[string]func(name string, args ...string) (string, error){
+		"new-on-old": func(name string, args ...string) (string, error) {
+			return callNode(ctx, behind.APIAddr(), name, args...)
+		},
+		"old-on-new": func(name string, args ...string) (string, error) {
+			return callAsPrevious(ctx, t, upgraded.APIAddr(), name, args...)
+		},
+	} {
+		if got, err := call("procedure"); err != nil || got != releases {
+			t.Errorf("%s: the procedure sees the releases %q, %v; want %q", who, got, err, releases)
+		}
+		if _, err := call("service", who); err != nil {
+			t.Errorf("%s: start a service: %v", who, err)
+		}
+	}
+	if _, err := callAsPrevious(ctx, t, upgraded.APIAddr(), "canary", "next"); err == nil || !strings.Contains(err.Error(), "rebuild it") {
+		t.Errorf("an old program that manages the cluster: %v", err)
+	}
 }
 
 // failSaga runs a saga whose third step is declined once.

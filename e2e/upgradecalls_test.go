@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"testing"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,7 +16,6 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/testing/testcluster"
 	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/worker"
 )
@@ -65,23 +63,6 @@ var forwardedCalls = []struct {
 	{"a schedule", useSchedule},
 	{"a worker", useWorker},
 	{"a Go worker", useGoWorker},
-}
-
-// tryCalls makes each of the [forwardedCalls] on each of some nodes.
-func tryCalls(ctx context.Context, t *testing.T, nodes ...*testcluster.Node) {
-	t.Helper()
-	for _, n := range nodes {
-		api, err := client.Dial([]string{n.APIAddr()}, client.WithGivenAddressesOnly(), client.WithPatience(limit))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer api.Close()
-		for _, call := range forwardedCalls {
-			if err := call.use(ctx, api); err != nil {
-				t.Errorf("%s on %s: %v", call.name, n.Name(), err)
-			}
-		}
-	}
 }
 
 func useSchedule(ctx context.Context, api *client.Client) error {

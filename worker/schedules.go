@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/declared"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -51,7 +53,8 @@ func (w *Worker) declareOnly(ctx context.Context) error {
 }
 
 func (w *Worker) hub() declared.Hub {
-	schedules := w.client.UsingCodec(w.registry.Codec()).Schedules() // with its keys, the task hub accepts a raw input
+	c := w.client.UsingCodec(w.registry.Codec()) // with its keys, the task hub accepts a raw input
+	schedules := c.Schedules()
 	return declared.Hub{
 		Release: w.inner.Release(),
 		Get: func(ctx context.Context, name string) (schedule.View, bool, error) {
@@ -62,19 +65,24 @@ func (w *Worker) hub() declared.Hub {
 			return known, err == nil, explainDenied(err)
 		},
 		Declare: func(ctx context.Context, spec schedule.Spec) (bool, error) {
-			changed, err := schedules.Declare(ctx, spec, w.inner.Release())
+			done, err := client.Do(ctx, c, api.DeclareSchedule, api.ScheduleDeclaration{
+				ScheduleRequest: api.ScheduleRequest{Schedule: spec.Name, Spec: spec}, Release: w.inner.Release(),
+			})
 			if errors.Is(err, client.ErrNotSupported) { // a node of release 0.6
 				err = schedules.Create(ctx, spec)
-				if changed = err == nil; errors.Is(err, client.ErrExists) {
+				if done.Changed = err == nil; errors.Is(err, client.ErrExists) {
 					err = nil
 				}
 			}
-			return changed, explainDenied(err)
+			return done.Changed, explainDenied(err)
 		},
-		Ready:        func() bool { return w.inner.Serving() == nil },
-		DeclareQueue: w.client.Queues().DeclareAsRelease,
-		Final:        func(err error) bool { return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrDenied) },
-		Reachable:    w.inner.Connected,
+		Ready: func() bool { return w.inner.Serving() == nil },
+		DeclareQueue: func(ctx context.Context, d history.QueueDeclaration) (bool, error) {
+			done, err := client.Do(ctx, c, api.DeclareQueue, api.QueueDeclaration(d))
+			return done.Follows, err
+		},
+		Final:     func(err error) bool { return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrDenied) },
+		Reachable: w.inner.Connected,
 	}
 }
 

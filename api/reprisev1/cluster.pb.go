@@ -62,95 +62,6 @@ func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
-type RemoveNodeRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// force also removes a node that is alive. It ends when other nodes have its replicas.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RemoveNodeRequest) Reset() {
-	*x = RemoveNodeRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RemoveNodeRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RemoveNodeRequest) ProtoMessage() {}
-
-func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
-func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *RemoveNodeRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *RemoveNodeRequest) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
-}
-
-type RemoveNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RemoveNodeResponse) Reset() {
-	*x = RemoveNodeResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RemoveNodeResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RemoveNodeResponse) ProtoMessage() {}
-
-func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
-func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{2}
-}
-
 type UpgradeClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -159,7 +70,7 @@ type UpgradeClusterRequest struct {
 
 func (x *UpgradeClusterRequest) Reset() {
 	*x = UpgradeClusterRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[3]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +82,7 @@ func (x *UpgradeClusterRequest) String() string {
 func (*UpgradeClusterRequest) ProtoMessage() {}
 
 func (x *UpgradeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[3]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +95,7 @@ func (x *UpgradeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeClusterRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{1}
 }
 
 type UpgradeClusterResponse struct {
@@ -197,7 +108,7 @@ type UpgradeClusterResponse struct {
 
 func (x *UpgradeClusterResponse) Reset() {
 	*x = UpgradeClusterResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[4]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +120,7 @@ func (x *UpgradeClusterResponse) String() string {
 func (*UpgradeClusterResponse) ProtoMessage() {}
 
 func (x *UpgradeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[4]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +133,7 @@ func (x *UpgradeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeClusterResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *UpgradeClusterResponse) GetFormatLevel() int32 {
@@ -262,7 +173,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[5]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -274,7 +185,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[5]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -287,7 +198,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -388,7 +299,7 @@ type SafeToStopRequest struct {
 
 func (x *SafeToStopRequest) Reset() {
 	*x = SafeToStopRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[6]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +311,7 @@ func (x *SafeToStopRequest) String() string {
 func (*SafeToStopRequest) ProtoMessage() {}
 
 func (x *SafeToStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[6]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +324,7 @@ func (x *SafeToStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafeToStopRequest.ProtoReflect.Descriptor instead.
 func (*SafeToStopRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SafeToStopRequest) GetNode() string {
@@ -454,7 +365,7 @@ type SafeToStopResponse struct {
 
 func (x *SafeToStopResponse) Reset() {
 	*x = SafeToStopResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[7]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +377,7 @@ func (x *SafeToStopResponse) String() string {
 func (*SafeToStopResponse) ProtoMessage() {}
 
 func (x *SafeToStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[7]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +390,7 @@ func (x *SafeToStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafeToStopResponse.ProtoReflect.Descriptor instead.
 func (*SafeToStopResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SafeToStopResponse) GetPartitions() []string {
@@ -567,7 +478,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[8]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +490,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[8]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +503,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Node) GetName() string {
@@ -781,7 +692,7 @@ type SlotRange struct {
 
 func (x *SlotRange) Reset() {
 	*x = SlotRange{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[9]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +704,7 @@ func (x *SlotRange) String() string {
 func (*SlotRange) ProtoMessage() {}
 
 func (x *SlotRange) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[9]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +717,7 @@ func (x *SlotRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotRange.ProtoReflect.Descriptor instead.
 func (*SlotRange) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SlotRange) GetFirst() uint32 {
@@ -839,7 +750,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[10]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +762,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[10]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +775,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Partition) GetId() uint32 {
@@ -929,7 +840,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[11]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +852,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[11]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +865,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Replica) GetNode() string {
@@ -1024,7 +935,7 @@ type CatchUp struct {
 
 func (x *CatchUp) Reset() {
 	*x = CatchUp{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +947,7 @@ func (x *CatchUp) String() string {
 func (*CatchUp) ProtoMessage() {}
 
 func (x *CatchUp) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +960,7 @@ func (x *CatchUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUp.ProtoReflect.Descriptor instead.
 func (*CatchUp) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatchUp) GetStage() string {
@@ -1102,7 +1013,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1025,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1038,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 // GetRoutesResponse has a route for every slot with a known leader.
@@ -1145,7 +1056,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1068,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1081,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetRoutesResponse) GetRoutes() []*Route {
@@ -1207,7 +1118,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1130,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1143,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Route) GetPartition() uint32 {
@@ -1275,7 +1186,7 @@ type GetInstanceDetailRequest struct {
 
 func (x *GetInstanceDetailRequest) Reset() {
 	*x = GetInstanceDetailRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1198,7 @@ func (x *GetInstanceDetailRequest) String() string {
 func (*GetInstanceDetailRequest) ProtoMessage() {}
 
 func (x *GetInstanceDetailRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1211,7 @@ func (x *GetInstanceDetailRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInstanceDetailRequest.ProtoReflect.Descriptor instead.
 func (*GetInstanceDetailRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetInstanceDetailRequest) GetInstanceId() string {
@@ -1358,7 +1269,7 @@ type GetInstanceDetailResponse struct {
 
 func (x *GetInstanceDetailResponse) Reset() {
 	*x = GetInstanceDetailResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1281,7 @@ func (x *GetInstanceDetailResponse) String() string {
 func (*GetInstanceDetailResponse) ProtoMessage() {}
 
 func (x *GetInstanceDetailResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1294,7 @@ func (x *GetInstanceDetailResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInstanceDetailResponse.ProtoReflect.Descriptor instead.
 func (*GetInstanceDetailResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetInstanceDetailResponse) GetExists() bool {
@@ -1519,7 +1430,7 @@ type EarlierExecution struct {
 
 func (x *EarlierExecution) Reset() {
 	*x = EarlierExecution{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1442,7 @@ func (x *EarlierExecution) String() string {
 func (*EarlierExecution) ProtoMessage() {}
 
 func (x *EarlierExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1455,7 @@ func (x *EarlierExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlierExecution.ProtoReflect.Descriptor instead.
 func (*EarlierExecution) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EarlierExecution) GetExecutionId() string {
@@ -1593,7 +1504,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[19]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1516,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[19]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1529,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Suspension) GetSince() *timestamppb.Timestamp {
@@ -1646,7 +1557,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[20]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1569,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[20]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1582,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CancelRequest) GetRequested() *timestamppb.Timestamp {
@@ -1694,11 +1605,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18reprise/v1/cluster.proto\x12\n" +
 	"reprise.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a'reprise/durabletask/v1/management.proto\x1a\x17reprise/v1/causes.proto\"\x18\n" +
-	"\x16DescribeClusterRequest\"=\n" +
-	"\x11RemoveNodeRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x14\n" +
-	"\x12RemoveNodeResponse\"\x17\n" +
+	"\x16DescribeClusterRequest\"\x17\n" +
 	"\x15UpgradeClusterRequest\";\n" +
 	"\x16UpgradeClusterResponse\x12!\n" +
 	"\fformat_level\x18\x01 \x01(\x05R\vformatLevel\"\xc7\x03\n" +
@@ -1845,13 +1752,11 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"a\n" +
 	"\rCancelRequest\x128\n" +
 	"\trequested\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\trequested\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason2\xfa\x04\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason2\xad\x04\n" +
 	"\x0eRepriseService\x12Z\n" +
 	"\x0fDescribeCluster\x12\".reprise.v1.DescribeClusterRequest\x1a#.reprise.v1.DescribeClusterResponse\x12K\n" +
 	"\n" +
-	"SafeToStop\x12\x1d.reprise.v1.SafeToStopRequest\x1a\x1e.reprise.v1.SafeToStopResponse\x12K\n" +
-	"\n" +
-	"RemoveNode\x12\x1d.reprise.v1.RemoveNodeRequest\x1a\x1e.reprise.v1.RemoveNodeResponse\x12W\n" +
+	"SafeToStop\x12\x1d.reprise.v1.SafeToStopRequest\x1a\x1e.reprise.v1.SafeToStopResponse\x12W\n" +
 	"\x0eUpgradeCluster\x12!.reprise.v1.UpgradeClusterRequest\x1a\".reprise.v1.UpgradeClusterResponse\x12H\n" +
 	"\tGetRoutes\x12\x1c.reprise.v1.GetRoutesRequest\x1a\x1d.reprise.v1.GetRoutesResponse\x12`\n" +
 	"\x11GetInstanceDetail\x12$.reprise.v1.GetInstanceDetailRequest\x1a%.reprise.v1.GetInstanceDetailResponse\x12m\n" +
@@ -1869,78 +1774,74 @@ func file_reprise_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_cluster_proto_rawDescData
 }
 
-var file_reprise_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_reprise_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_reprise_v1_cluster_proto_goTypes = []any{
 	(*DescribeClusterRequest)(nil),                   // 0: reprise.v1.DescribeClusterRequest
-	(*RemoveNodeRequest)(nil),                        // 1: reprise.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),                       // 2: reprise.v1.RemoveNodeResponse
-	(*UpgradeClusterRequest)(nil),                    // 3: reprise.v1.UpgradeClusterRequest
-	(*UpgradeClusterResponse)(nil),                   // 4: reprise.v1.UpgradeClusterResponse
-	(*DescribeClusterResponse)(nil),                  // 5: reprise.v1.DescribeClusterResponse
-	(*SafeToStopRequest)(nil),                        // 6: reprise.v1.SafeToStopRequest
-	(*SafeToStopResponse)(nil),                       // 7: reprise.v1.SafeToStopResponse
-	(*Node)(nil),                                     // 8: reprise.v1.Node
-	(*SlotRange)(nil),                                // 9: reprise.v1.SlotRange
-	(*Partition)(nil),                                // 10: reprise.v1.Partition
-	(*Replica)(nil),                                  // 11: reprise.v1.Replica
-	(*CatchUp)(nil),                                  // 12: reprise.v1.CatchUp
-	(*GetRoutesRequest)(nil),                         // 13: reprise.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),                        // 14: reprise.v1.GetRoutesResponse
-	(*Route)(nil),                                    // 15: reprise.v1.Route
-	(*GetInstanceDetailRequest)(nil),                 // 16: reprise.v1.GetInstanceDetailRequest
-	(*GetInstanceDetailResponse)(nil),                // 17: reprise.v1.GetInstanceDetailResponse
-	(*EarlierExecution)(nil),                         // 18: reprise.v1.EarlierExecution
-	(*Suspension)(nil),                               // 19: reprise.v1.Suspension
-	(*CancelRequest)(nil),                            // 20: reprise.v1.CancelRequest
-	nil,                                              // 21: reprise.v1.Node.LabelsEntry
-	(*timestamppb.Timestamp)(nil),                    // 22: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),                      // 23: google.protobuf.Duration
-	(*durabletask.OrchestrationState)(nil),           // 24: reprise.durabletask.v1.OrchestrationState
-	(*Cause)(nil),                                    // 25: reprise.v1.Cause
-	(*Untaken)(nil),                                  // 26: reprise.v1.Untaken
-	(*StepToCheck)(nil),                              // 27: reprise.v1.StepToCheck
-	(*durabletask.StreamInstanceHistoryRequest)(nil), // 28: reprise.durabletask.v1.StreamInstanceHistoryRequest
-	(*durabletask.HistoryChunk)(nil),                 // 29: reprise.durabletask.v1.HistoryChunk
+	(*UpgradeClusterRequest)(nil),                    // 1: reprise.v1.UpgradeClusterRequest
+	(*UpgradeClusterResponse)(nil),                   // 2: reprise.v1.UpgradeClusterResponse
+	(*DescribeClusterResponse)(nil),                  // 3: reprise.v1.DescribeClusterResponse
+	(*SafeToStopRequest)(nil),                        // 4: reprise.v1.SafeToStopRequest
+	(*SafeToStopResponse)(nil),                       // 5: reprise.v1.SafeToStopResponse
+	(*Node)(nil),                                     // 6: reprise.v1.Node
+	(*SlotRange)(nil),                                // 7: reprise.v1.SlotRange
+	(*Partition)(nil),                                // 8: reprise.v1.Partition
+	(*Replica)(nil),                                  // 9: reprise.v1.Replica
+	(*CatchUp)(nil),                                  // 10: reprise.v1.CatchUp
+	(*GetRoutesRequest)(nil),                         // 11: reprise.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),                        // 12: reprise.v1.GetRoutesResponse
+	(*Route)(nil),                                    // 13: reprise.v1.Route
+	(*GetInstanceDetailRequest)(nil),                 // 14: reprise.v1.GetInstanceDetailRequest
+	(*GetInstanceDetailResponse)(nil),                // 15: reprise.v1.GetInstanceDetailResponse
+	(*EarlierExecution)(nil),                         // 16: reprise.v1.EarlierExecution
+	(*Suspension)(nil),                               // 17: reprise.v1.Suspension
+	(*CancelRequest)(nil),                            // 18: reprise.v1.CancelRequest
+	nil,                                              // 19: reprise.v1.Node.LabelsEntry
+	(*timestamppb.Timestamp)(nil),                    // 20: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),                      // 21: google.protobuf.Duration
+	(*durabletask.OrchestrationState)(nil),           // 22: reprise.durabletask.v1.OrchestrationState
+	(*Cause)(nil),                                    // 23: reprise.v1.Cause
+	(*Untaken)(nil),                                  // 24: reprise.v1.Untaken
+	(*StepToCheck)(nil),                              // 25: reprise.v1.StepToCheck
+	(*durabletask.StreamInstanceHistoryRequest)(nil), // 26: reprise.durabletask.v1.StreamInstanceHistoryRequest
+	(*durabletask.HistoryChunk)(nil),                 // 27: reprise.durabletask.v1.HistoryChunk
 }
 var file_reprise_v1_cluster_proto_depIdxs = []int32{
-	8,  // 0: reprise.v1.DescribeClusterResponse.nodes:type_name -> reprise.v1.Node
-	10, // 1: reprise.v1.DescribeClusterResponse.partitions:type_name -> reprise.v1.Partition
-	22, // 2: reprise.v1.DescribeClusterResponse.last_backup:type_name -> google.protobuf.Timestamp
-	21, // 3: reprise.v1.Node.labels:type_name -> reprise.v1.Node.LabelsEntry
-	23, // 4: reprise.v1.Node.clock_ahead:type_name -> google.protobuf.Duration
-	9,  // 5: reprise.v1.Partition.slots:type_name -> reprise.v1.SlotRange
-	11, // 6: reprise.v1.Partition.replicas:type_name -> reprise.v1.Replica
-	12, // 7: reprise.v1.Replica.catch_up:type_name -> reprise.v1.CatchUp
-	23, // 8: reprise.v1.CatchUp.time_left:type_name -> google.protobuf.Duration
-	15, // 9: reprise.v1.GetRoutesResponse.routes:type_name -> reprise.v1.Route
-	9,  // 10: reprise.v1.Route.slots:type_name -> reprise.v1.SlotRange
-	24, // 11: reprise.v1.GetInstanceDetailResponse.state:type_name -> reprise.durabletask.v1.OrchestrationState
-	22, // 12: reprise.v1.GetInstanceDetailResponse.deadline:type_name -> google.protobuf.Timestamp
-	20, // 13: reprise.v1.GetInstanceDetailResponse.cancel_request:type_name -> reprise.v1.CancelRequest
-	25, // 14: reprise.v1.GetInstanceDetailResponse.causes:type_name -> reprise.v1.Cause
-	26, // 15: reprise.v1.GetInstanceDetailResponse.untaken:type_name -> reprise.v1.Untaken
-	19, // 16: reprise.v1.GetInstanceDetailResponse.suspension:type_name -> reprise.v1.Suspension
-	18, // 17: reprise.v1.GetInstanceDetailResponse.earlier:type_name -> reprise.v1.EarlierExecution
-	27, // 18: reprise.v1.GetInstanceDetailResponse.to_check:type_name -> reprise.v1.StepToCheck
-	22, // 19: reprise.v1.EarlierExecution.ended:type_name -> google.protobuf.Timestamp
-	22, // 20: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
-	22, // 21: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
+	6,  // 0: reprise.v1.DescribeClusterResponse.nodes:type_name -> reprise.v1.Node
+	8,  // 1: reprise.v1.DescribeClusterResponse.partitions:type_name -> reprise.v1.Partition
+	20, // 2: reprise.v1.DescribeClusterResponse.last_backup:type_name -> google.protobuf.Timestamp
+	19, // 3: reprise.v1.Node.labels:type_name -> reprise.v1.Node.LabelsEntry
+	21, // 4: reprise.v1.Node.clock_ahead:type_name -> google.protobuf.Duration
+	7,  // 5: reprise.v1.Partition.slots:type_name -> reprise.v1.SlotRange
+	9,  // 6: reprise.v1.Partition.replicas:type_name -> reprise.v1.Replica
+	10, // 7: reprise.v1.Replica.catch_up:type_name -> reprise.v1.CatchUp
+	21, // 8: reprise.v1.CatchUp.time_left:type_name -> google.protobuf.Duration
+	13, // 9: reprise.v1.GetRoutesResponse.routes:type_name -> reprise.v1.Route
+	7,  // 10: reprise.v1.Route.slots:type_name -> reprise.v1.SlotRange
+	22, // 11: reprise.v1.GetInstanceDetailResponse.state:type_name -> reprise.durabletask.v1.OrchestrationState
+	20, // 12: reprise.v1.GetInstanceDetailResponse.deadline:type_name -> google.protobuf.Timestamp
+	18, // 13: reprise.v1.GetInstanceDetailResponse.cancel_request:type_name -> reprise.v1.CancelRequest
+	23, // 14: reprise.v1.GetInstanceDetailResponse.causes:type_name -> reprise.v1.Cause
+	24, // 15: reprise.v1.GetInstanceDetailResponse.untaken:type_name -> reprise.v1.Untaken
+	17, // 16: reprise.v1.GetInstanceDetailResponse.suspension:type_name -> reprise.v1.Suspension
+	16, // 17: reprise.v1.GetInstanceDetailResponse.earlier:type_name -> reprise.v1.EarlierExecution
+	25, // 18: reprise.v1.GetInstanceDetailResponse.to_check:type_name -> reprise.v1.StepToCheck
+	20, // 19: reprise.v1.EarlierExecution.ended:type_name -> google.protobuf.Timestamp
+	20, // 20: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
+	20, // 21: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
 	0,  // 22: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
-	6,  // 23: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
-	1,  // 24: reprise.v1.RepriseService.RemoveNode:input_type -> reprise.v1.RemoveNodeRequest
-	3,  // 25: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
-	13, // 26: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
-	16, // 27: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
-	28, // 28: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
-	5,  // 29: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
-	7,  // 30: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
-	2,  // 31: reprise.v1.RepriseService.RemoveNode:output_type -> reprise.v1.RemoveNodeResponse
-	4,  // 32: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
-	14, // 33: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
-	17, // 34: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
-	29, // 35: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
-	29, // [29:36] is the sub-list for method output_type
-	22, // [22:29] is the sub-list for method input_type
+	4,  // 23: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
+	1,  // 24: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
+	11, // 25: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
+	14, // 26: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
+	26, // 27: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
+	3,  // 28: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
+	5,  // 29: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
+	2,  // 30: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
+	12, // 31: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
+	15, // 32: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
+	27, // 33: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
 	22, // [22:22] is the sub-list for extension type_name
 	22, // [22:22] is the sub-list for extension extendee
 	0,  // [0:22] is the sub-list for field type_name
@@ -1958,7 +1859,7 @@ func file_reprise_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_cluster_proto_rawDesc), len(file_reprise_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,7 +24,6 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	RepriseService_DescribeCluster_FullMethodName   = "/reprise.v1.RepriseService/DescribeCluster"
 	RepriseService_SafeToStop_FullMethodName        = "/reprise.v1.RepriseService/SafeToStop"
-	RepriseService_RemoveNode_FullMethodName        = "/reprise.v1.RepriseService/RemoveNode"
 	RepriseService_UpgradeCluster_FullMethodName    = "/reprise.v1.RepriseService/UpgradeCluster"
 	RepriseService_GetRoutes_FullMethodName         = "/reprise.v1.RepriseService/GetRoutes"
 	RepriseService_GetInstanceDetail_FullMethodName = "/reprise.v1.RepriseService/GetInstanceDetail"
@@ -43,10 +42,6 @@ type RepriseServiceClient interface {
 	// SafeToStop says what the cluster would lose if a node stopped now. If there is no such node,
 	// the call fails with NOT_FOUND.
 	SafeToStop(ctx context.Context, in *SafeToStopRequest, opts ...grpc.CallOption) (*SafeToStopResponse, error)
-	// RemoveNode removes a node from the cluster for good. It returns when that is committed; the
-	// replicas move afterwards. If the cluster needs the node, or if it is alive and force is not
-	// set, the call fails with FAILED_PRECONDITION. If there is no such node: NOT_FOUND.
-	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
 	// UpgradeCluster raises the format level to the newest that all nodes know. Then no node can
 	// go back to an older release. If not all nodes support the next level, the call fails with
 	// FAILED_PRECONDITION. If no node knows a newer level, it changes nothing.
@@ -82,16 +77,6 @@ func (c *repriseServiceClient) SafeToStop(ctx context.Context, in *SafeToStopReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SafeToStopResponse)
 	err := c.cc.Invoke(ctx, RepriseService_SafeToStop_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *repriseServiceClient) RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(RemoveNodeResponse)
-	err := c.cc.Invoke(ctx, RepriseService_RemoveNode_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -159,10 +144,6 @@ type RepriseServiceServer interface {
 	// SafeToStop says what the cluster would lose if a node stopped now. If there is no such node,
 	// the call fails with NOT_FOUND.
 	SafeToStop(context.Context, *SafeToStopRequest) (*SafeToStopResponse, error)
-	// RemoveNode removes a node from the cluster for good. It returns when that is committed; the
-	// replicas move afterwards. If the cluster needs the node, or if it is alive and force is not
-	// set, the call fails with FAILED_PRECONDITION. If there is no such node: NOT_FOUND.
-	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
 	// UpgradeCluster raises the format level to the newest that all nodes know. Then no node can
 	// go back to an older release. If not all nodes support the next level, the call fails with
 	// FAILED_PRECONDITION. If no node knows a newer level, it changes nothing.
@@ -189,9 +170,6 @@ func (UnimplementedRepriseServiceServer) DescribeCluster(context.Context, *Descr
 }
 func (UnimplementedRepriseServiceServer) SafeToStop(context.Context, *SafeToStopRequest) (*SafeToStopResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SafeToStop not implemented")
-}
-func (UnimplementedRepriseServiceServer) RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method RemoveNode not implemented")
 }
 func (UnimplementedRepriseServiceServer) UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpgradeCluster not implemented")
@@ -258,24 +236,6 @@ func _RepriseService_SafeToStop_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(RepriseServiceServer).SafeToStop(ctx, req.(*SafeToStopRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _RepriseService_RemoveNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(RemoveNodeRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(RepriseServiceServer).RemoveNode(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: RepriseService_RemoveNode_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(RepriseServiceServer).RemoveNode(ctx, req.(*RemoveNodeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -359,10 +319,6 @@ var RepriseService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SafeToStop",
 			Handler:    _RepriseService_SafeToStop_Handler,
-		},
-		{
-			MethodName: "RemoveNode",
-			Handler:    _RepriseService_RemoveNode_Handler,
 		},
 		{
 			MethodName: "UpgradeCluster",

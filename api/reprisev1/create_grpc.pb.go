@@ -28,7 +28,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CreateService makes nodes that only join create a cluster.
+// CreateService makes nodes that only join create a cluster. It is for release 0.6: the Helm chart
+// makes this call at each upgrade and each rollback, while nodes of the other release may still run.
 type CreateServiceClient interface {
 	// CreateCluster creates a cluster of the waiting nodes, unless there is one. It answers within a few
 	// seconds. Repeat the call until the answer has a cluster_id.
@@ -57,7 +58,8 @@ func (c *createServiceClient) CreateCluster(ctx context.Context, in *CreateClust
 // All implementations must embed UnimplementedCreateServiceServer
 // for forward compatibility.
 //
-// CreateService makes nodes that only join create a cluster.
+// CreateService makes nodes that only join create a cluster. It is for release 0.6: the Helm chart
+// makes this call at each upgrade and each rollback, while nodes of the other release may still run.
 type CreateServiceServer interface {
 	// CreateCluster creates a cluster of the waiting nodes, unless there is one. It answers within a few
 	// seconds. Repeat the call until the answer has a cluster_id.

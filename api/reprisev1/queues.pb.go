@@ -11,7 +11,6 @@ package reprisev1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -147,338 +146,6 @@ func (x *QueueLimits) GetWhenFull() QueueLimits_WhenFull {
 	return QueueLimits_WHEN_FULL_WAIT
 }
 
-// QueueSettings are what operators have set for a queue or for a key. A limit of 0 is no limit.
-type QueueSettings struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	PerKey     *int64                 `protobuf:"varint,1,opt,name=per_key,json=perKey,proto3,oneof" json:"per_key,omitempty"`
-	InAll      *int64                 `protobuf:"varint,2,opt,name=in_all,json=inAll,proto3,oneof" json:"in_all,omitempty"`
-	MaxWaiting *int64                 `protobuf:"varint,3,opt,name=max_waiting,json=maxWaiting,proto3,oneof" json:"max_waiting,omitempty"`
-	// paused: no run gets a place. Those that have one keep it.
-	Paused        bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueueSettings) Reset() {
-	*x = QueueSettings{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueueSettings) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueueSettings) ProtoMessage() {}
-
-func (x *QueueSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueueSettings.ProtoReflect.Descriptor instead.
-func (*QueueSettings) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *QueueSettings) GetPerKey() int64 {
-	if x != nil && x.PerKey != nil {
-		return *x.PerKey
-	}
-	return 0
-}
-
-func (x *QueueSettings) GetInAll() int64 {
-	if x != nil && x.InAll != nil {
-		return *x.InAll
-	}
-	return 0
-}
-
-func (x *QueueSettings) GetMaxWaiting() int64 {
-	if x != nil && x.MaxWaiting != nil {
-		return *x.MaxWaiting
-	}
-	return 0
-}
-
-func (x *QueueSettings) GetPaused() bool {
-	if x != nil {
-		return x.Paused
-	}
-	return false
-}
-
-type Queue struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// declared are the limits of the code. Not set: no code has declared any.
-	Declared *QueueLimits `protobuf:"bytes,2,opt,name=declared,proto3" json:"declared,omitempty"`
-	// set wins over declared.
-	Set *QueueSettings `protobuf:"bytes,3,opt,name=set,proto3" json:"set,omitempty"`
-	// limits are those that apply.
-	Limits *QueueLimits `protobuf:"bytes,4,opt,name=limits,proto3" json:"limits,omitempty"`
-	// holding counts the runs that have a place, waiting those that wait for one, and keys their keys.
-	Holding       int64 `protobuf:"varint,5,opt,name=holding,proto3" json:"holding,omitempty"`
-	Waiting       int64 `protobuf:"varint,6,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	Keys          int64 `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Queue) Reset() {
-	*x = Queue{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Queue) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Queue) ProtoMessage() {}
-
-func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Queue.ProtoReflect.Descriptor instead.
-func (*Queue) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Queue) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Queue) GetDeclared() *QueueLimits {
-	if x != nil {
-		return x.Declared
-	}
-	return nil
-}
-
-func (x *Queue) GetSet() *QueueSettings {
-	if x != nil {
-		return x.Set
-	}
-	return nil
-}
-
-func (x *Queue) GetLimits() *QueueLimits {
-	if x != nil {
-		return x.Limits
-	}
-	return nil
-}
-
-func (x *Queue) GetHolding() int64 {
-	if x != nil {
-		return x.Holding
-	}
-	return 0
-}
-
-func (x *Queue) GetWaiting() int64 {
-	if x != nil {
-		return x.Waiting
-	}
-	return 0
-}
-
-func (x *Queue) GetKeys() int64 {
-	if x != nil {
-		return x.Keys
-	}
-	return 0
-}
-
-// QueueKey is a key that has runs or settings.
-type QueueKey struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Set   *QueueSettings         `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
-	// places is the limit that applies. 0: none.
-	Places        int64 `protobuf:"varint,3,opt,name=places,proto3" json:"places,omitempty"`
-	Holding       int64 `protobuf:"varint,4,opt,name=holding,proto3" json:"holding,omitempty"`
-	Waiting       int64 `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueueKey) Reset() {
-	*x = QueueKey{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueueKey) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueueKey) ProtoMessage() {}
-
-func (x *QueueKey) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueueKey.ProtoReflect.Descriptor instead.
-func (*QueueKey) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *QueueKey) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *QueueKey) GetSet() *QueueSettings {
-	if x != nil {
-		return x.Set
-	}
-	return nil
-}
-
-func (x *QueueKey) GetPlaces() int64 {
-	if x != nil {
-		return x.Places
-	}
-	return 0
-}
-
-func (x *QueueKey) GetHolding() int64 {
-	if x != nil {
-		return x.Holding
-	}
-	return 0
-}
-
-func (x *QueueKey) GetWaiting() int64 {
-	if x != nil {
-		return x.Waiting
-	}
-	return 0
-}
-
-// QueuedRun is a run that has a place, or waits for one.
-type QueuedRun struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Key        string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Since      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
-	// returning is set if it has given its place up, and waits to get one back.
-	Returning bool `protobuf:"varint,4,opt,name=returning,proto3" json:"returning,omitempty"`
-	// evicted is set if it was asked to end, for a newer run.
-	Evicted bool `protobuf:"varint,5,opt,name=evicted,proto3" json:"evicted,omitempty"`
-	// ending is set if it has ended, and keeps its place until its activities have returned.
-	Ending        bool `protobuf:"varint,6,opt,name=ending,proto3" json:"ending,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueuedRun) Reset() {
-	*x = QueuedRun{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueuedRun) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueuedRun) ProtoMessage() {}
-
-func (x *QueuedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueuedRun.ProtoReflect.Descriptor instead.
-func (*QueuedRun) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *QueuedRun) GetInstanceId() string {
-	if x != nil {
-		return x.InstanceId
-	}
-	return ""
-}
-
-func (x *QueuedRun) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *QueuedRun) GetSince() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Since
-	}
-	return nil
-}
-
-func (x *QueuedRun) GetReturning() bool {
-	if x != nil {
-		return x.Returning
-	}
-	return false
-}
-
-func (x *QueuedRun) GetEvicted() bool {
-	if x != nil {
-		return x.Evicted
-	}
-	return false
-}
-
-func (x *QueuedRun) GetEnding() bool {
-	if x != nil {
-		return x.Ending
-	}
-	return false
-}
-
 // QueuePosition says why a run has no place yet.
 type QueuePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -496,7 +163,7 @@ type QueuePosition struct {
 
 func (x *QueuePosition) Reset() {
 	*x = QueuePosition{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[5]
+	mi := &file_reprise_v1_queues_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +175,7 @@ func (x *QueuePosition) String() string {
 func (*QueuePosition) ProtoMessage() {}
 
 func (x *QueuePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[5]
+	mi := &file_reprise_v1_queues_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +188,7 @@ func (x *QueuePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuePosition.ProtoReflect.Descriptor instead.
 func (*QueuePosition) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{5}
+	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *QueuePosition) GetKey() string {
@@ -559,407 +226,17 @@ func (x *QueuePosition) GetHolders() []string {
 	return nil
 }
 
-type ListQueuesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListQueuesRequest) Reset() {
-	*x = ListQueuesRequest{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListQueuesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListQueuesRequest) ProtoMessage() {}
-
-func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
-func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{6}
-}
-
-type ListQueuesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queues        []*Queue               `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListQueuesResponse) Reset() {
-	*x = ListQueuesResponse{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListQueuesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListQueuesResponse) ProtoMessage() {}
-
-func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
-func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *ListQueuesResponse) GetQueues() []*Queue {
-	if x != nil {
-		return x.Queues
-	}
-	return nil
-}
-
-type GetQueueRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	// key asks for one key and its runs. The empty text is a key like any other.
-	Key *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// from is the first key of the page.
-	From string `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
-	// max bounds each list of the answer. 0: 100. More than 1000 count as 1000.
-	Max           int64 `protobuf:"varint,4,opt,name=max,proto3" json:"max,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetQueueRequest) Reset() {
-	*x = GetQueueRequest{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetQueueRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetQueueRequest) ProtoMessage() {}
-
-func (x *GetQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetQueueRequest.ProtoReflect.Descriptor instead.
-func (*GetQueueRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *GetQueueRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *GetQueueRequest) GetKey() string {
-	if x != nil && x.Key != nil {
-		return *x.Key
-	}
-	return ""
-}
-
-func (x *GetQueueRequest) GetFrom() string {
-	if x != nil {
-		return x.From
-	}
-	return ""
-}
-
-func (x *GetQueueRequest) GetMax() int64 {
-	if x != nil {
-		return x.Max
-	}
-	return 0
-}
-
-type GetQueueResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Queue *Queue                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	// keys are sorted. next is the first key of the next page; empty: there is none.
-	Keys []*QueueKey `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	Next string      `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
-	// holders and waiters are the first runs of the key, if the request names one. Waiters are in their order.
-	Holders       []*QueuedRun `protobuf:"bytes,4,rep,name=holders,proto3" json:"holders,omitempty"`
-	Waiters       []*QueuedRun `protobuf:"bytes,5,rep,name=waiters,proto3" json:"waiters,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetQueueResponse) Reset() {
-	*x = GetQueueResponse{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetQueueResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetQueueResponse) ProtoMessage() {}
-
-func (x *GetQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetQueueResponse.ProtoReflect.Descriptor instead.
-func (*GetQueueResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *GetQueueResponse) GetQueue() *Queue {
-	if x != nil {
-		return x.Queue
-	}
-	return nil
-}
-
-func (x *GetQueueResponse) GetKeys() []*QueueKey {
-	if x != nil {
-		return x.Keys
-	}
-	return nil
-}
-
-func (x *GetQueueResponse) GetNext() string {
-	if x != nil {
-		return x.Next
-	}
-	return ""
-}
-
-func (x *GetQueueResponse) GetHolders() []*QueuedRun {
-	if x != nil {
-		return x.Holders
-	}
-	return nil
-}
-
-func (x *GetQueueResponse) GetWaiters() []*QueuedRun {
-	if x != nil {
-		return x.Waiters
-	}
-	return nil
-}
-
-// What is not set stays as it is.
-type ChangeQueueRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	// key limits the change to one key.
-	Key *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// reset_limits forgets the limits that operators have set, before the next fields apply. A pause stays.
-	ResetLimits bool   `protobuf:"varint,3,opt,name=reset_limits,json=resetLimits,proto3" json:"reset_limits,omitempty"`
-	PerKey      *int64 `protobuf:"varint,4,opt,name=per_key,json=perKey,proto3,oneof" json:"per_key,omitempty"`
-	InAll       *int64 `protobuf:"varint,5,opt,name=in_all,json=inAll,proto3,oneof" json:"in_all,omitempty"`
-	MaxWaiting  *int64 `protobuf:"varint,6,opt,name=max_waiting,json=maxWaiting,proto3,oneof" json:"max_waiting,omitempty"`
-	Paused      *bool  `protobuf:"varint,7,opt,name=paused,proto3,oneof" json:"paused,omitempty"`
-	// delete forgets the queue with its settings. That is refused while it has runs.
-	Delete bool `protobuf:"varint,8,opt,name=delete,proto3" json:"delete,omitempty"`
-	// declared replaces the limits of the code, like DeclareQueue.
-	Declared      *QueueLimits `protobuf:"bytes,9,opt,name=declared,proto3" json:"declared,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ChangeQueueRequest) Reset() {
-	*x = ChangeQueueRequest{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ChangeQueueRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ChangeQueueRequest) ProtoMessage() {}
-
-func (x *ChangeQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ChangeQueueRequest.ProtoReflect.Descriptor instead.
-func (*ChangeQueueRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *ChangeQueueRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *ChangeQueueRequest) GetKey() string {
-	if x != nil && x.Key != nil {
-		return *x.Key
-	}
-	return ""
-}
-
-func (x *ChangeQueueRequest) GetResetLimits() bool {
-	if x != nil {
-		return x.ResetLimits
-	}
-	return false
-}
-
-func (x *ChangeQueueRequest) GetPerKey() int64 {
-	if x != nil && x.PerKey != nil {
-		return *x.PerKey
-	}
-	return 0
-}
-
-func (x *ChangeQueueRequest) GetInAll() int64 {
-	if x != nil && x.InAll != nil {
-		return *x.InAll
-	}
-	return 0
-}
-
-func (x *ChangeQueueRequest) GetMaxWaiting() int64 {
-	if x != nil && x.MaxWaiting != nil {
-		return *x.MaxWaiting
-	}
-	return 0
-}
-
-func (x *ChangeQueueRequest) GetPaused() bool {
-	if x != nil && x.Paused != nil {
-		return *x.Paused
-	}
-	return false
-}
-
-func (x *ChangeQueueRequest) GetDelete() bool {
-	if x != nil {
-		return x.Delete
-	}
-	return false
-}
-
-func (x *ChangeQueueRequest) GetDeclared() *QueueLimits {
-	if x != nil {
-		return x.Declared
-	}
-	return nil
-}
-
-type ChangeQueueResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         *Queue                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ChangeQueueResponse) Reset() {
-	*x = ChangeQueueResponse{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ChangeQueueResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ChangeQueueResponse) ProtoMessage() {}
-
-func (x *ChangeQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ChangeQueueResponse.ProtoReflect.Descriptor instead.
-func (*ChangeQueueResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ChangeQueueResponse) GetQueue() *Queue {
-	if x != nil {
-		return x.Queue
-	}
-	return nil
-}
-
 type DeclareQueueRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	Limits *QueueLimits           `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
-	// release is that of the program. The limits of an older release or of a canary do not apply. Empty: they always do.
-	Release string `protobuf:"bytes,3,opt,name=release,proto3" json:"release,omitempty"`
-	// again is set if the process has declared the queue before. Then it only takes over from another release.
-	Again         bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	Limits        *QueueLimits           `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeclareQueueRequest) Reset() {
 	*x = DeclareQueueRequest{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[12]
+	mi := &file_reprise_v1_queues_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +248,7 @@ func (x *DeclareQueueRequest) String() string {
 func (*DeclareQueueRequest) ProtoMessage() {}
 
 func (x *DeclareQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[12]
+	mi := &file_reprise_v1_queues_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +261,7 @@ func (x *DeclareQueueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareQueueRequest.ProtoReflect.Descriptor instead.
 func (*DeclareQueueRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{12}
+	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *DeclareQueueRequest) GetQueue() string {
@@ -1001,31 +278,15 @@ func (x *DeclareQueueRequest) GetLimits() *QueueLimits {
 	return nil
 }
 
-func (x *DeclareQueueRequest) GetRelease() string {
-	if x != nil {
-		return x.Release
-	}
-	return ""
-}
-
-func (x *DeclareQueueRequest) GetAgain() bool {
-	if x != nil {
-		return x.Again
-	}
-	return false
-}
-
 type DeclareQueueResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// follows is set if the queue follows the newest release. Then the process declares it again from time to time.
-	Follows       bool `protobuf:"varint,1,opt,name=follows,proto3" json:"follows,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeclareQueueResponse) Reset() {
 	*x = DeclareQueueResponse{}
-	mi := &file_reprise_v1_queues_proto_msgTypes[13]
+	mi := &file_reprise_v1_queues_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +298,7 @@ func (x *DeclareQueueResponse) String() string {
 func (*DeclareQueueResponse) ProtoMessage() {}
 
 func (x *DeclareQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_queues_proto_msgTypes[13]
+	mi := &file_reprise_v1_queues_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,14 +311,7 @@ func (x *DeclareQueueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareQueueResponse.ProtoReflect.Descriptor instead.
 func (*DeclareQueueResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *DeclareQueueResponse) GetFollows() bool {
-	if x != nil {
-		return x.Follows
-	}
-	return false
+	return file_reprise_v1_queues_proto_rawDescGZIP(), []int{3}
 }
 
 var File_reprise_v1_queues_proto protoreflect.FileDescriptor
@@ -1065,7 +319,7 @@ var File_reprise_v1_queues_proto protoreflect.FileDescriptor
 const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\n" +
 	"\x17reprise/v1/queues.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x94\x02\n" +
+	"reprise.v1\"\x94\x02\n" +
 	"\vQueueLimits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +
@@ -1076,91 +330,18 @@ const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\x0eWHEN_FULL_WAIT\x10\x00\x12\x14\n" +
 	"\x10WHEN_FULL_REFUSE\x10\x01\x12\x1b\n" +
 	"\x17WHEN_FULL_CANCEL_OLDEST\x10\x02\x12\"\n" +
-	"\x1eWHEN_FULL_CANCEL_WITHOUT_PLACE\x10\x03\"\xae\x01\n" +
-	"\rQueueSettings\x12\x1c\n" +
-	"\aper_key\x18\x01 \x01(\x03H\x00R\x06perKey\x88\x01\x01\x12\x1a\n" +
-	"\x06in_all\x18\x02 \x01(\x03H\x01R\x05inAll\x88\x01\x01\x12$\n" +
-	"\vmax_waiting\x18\x03 \x01(\x03H\x02R\n" +
-	"maxWaiting\x88\x01\x01\x12\x16\n" +
-	"\x06paused\x18\x04 \x01(\bR\x06pausedB\n" +
-	"\n" +
-	"\b_per_keyB\t\n" +
-	"\a_in_allB\x0e\n" +
-	"\f_max_waiting\"\xf6\x01\n" +
-	"\x05Queue\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
-	"\bdeclared\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\bdeclared\x12+\n" +
-	"\x03set\x18\x03 \x01(\v2\x19.reprise.v1.QueueSettingsR\x03set\x12/\n" +
-	"\x06limits\x18\x04 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\x12\x18\n" +
-	"\aholding\x18\x05 \x01(\x03R\aholding\x12\x18\n" +
-	"\awaiting\x18\x06 \x01(\x03R\awaiting\x12\x12\n" +
-	"\x04keys\x18\a \x01(\x03R\x04keys\"\x95\x01\n" +
-	"\bQueueKey\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x03set\x18\x02 \x01(\v2\x19.reprise.v1.QueueSettingsR\x03set\x12\x16\n" +
-	"\x06places\x18\x03 \x01(\x03R\x06places\x12\x18\n" +
-	"\aholding\x18\x04 \x01(\x03R\aholding\x12\x18\n" +
-	"\awaiting\x18\x05 \x01(\x03R\awaiting\"\xc0\x01\n" +
-	"\tQueuedRun\x12\x1f\n" +
-	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\x120\n" +
-	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
-	"\treturning\x18\x04 \x01(\bR\treturning\x12\x18\n" +
-	"\aevicted\x18\x05 \x01(\bR\aevicted\x12\x16\n" +
-	"\x06ending\x18\x06 \x01(\bR\x06ending\"\x84\x01\n" +
+	"\x1eWHEN_FULL_CANCEL_WITHOUT_PLACE\x10\x03\"\x84\x01\n" +
 	"\rQueuePosition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x03R\x06number\x12\x19\n" +
 	"\bat_least\x18\x03 \x01(\bR\aatLeast\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12\x18\n" +
-	"\aholders\x18\x05 \x03(\tR\aholders\"\x13\n" +
-	"\x11ListQueuesRequest\"?\n" +
-	"\x12ListQueuesResponse\x12)\n" +
-	"\x06queues\x18\x01 \x03(\v2\x11.reprise.v1.QueueR\x06queues\"l\n" +
-	"\x0fGetQueueRequest\x12\x14\n" +
-	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
-	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\x12\x10\n" +
-	"\x03max\x18\x04 \x01(\x03R\x03maxB\x06\n" +
-	"\x04_key\"\xdb\x01\n" +
-	"\x10GetQueueResponse\x12'\n" +
-	"\x05queue\x18\x01 \x01(\v2\x11.reprise.v1.QueueR\x05queue\x12(\n" +
-	"\x04keys\x18\x02 \x03(\v2\x14.reprise.v1.QueueKeyR\x04keys\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\tR\x04next\x12/\n" +
-	"\aholders\x18\x04 \x03(\v2\x15.reprise.v1.QueuedRunR\aholders\x12/\n" +
-	"\awaiters\x18\x05 \x03(\v2\x15.reprise.v1.QueuedRunR\awaiters\"\xe8\x02\n" +
-	"\x12ChangeQueueRequest\x12\x14\n" +
-	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
-	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12!\n" +
-	"\freset_limits\x18\x03 \x01(\bR\vresetLimits\x12\x1c\n" +
-	"\aper_key\x18\x04 \x01(\x03H\x01R\x06perKey\x88\x01\x01\x12\x1a\n" +
-	"\x06in_all\x18\x05 \x01(\x03H\x02R\x05inAll\x88\x01\x01\x12$\n" +
-	"\vmax_waiting\x18\x06 \x01(\x03H\x03R\n" +
-	"maxWaiting\x88\x01\x01\x12\x1b\n" +
-	"\x06paused\x18\a \x01(\bH\x04R\x06paused\x88\x01\x01\x12\x16\n" +
-	"\x06delete\x18\b \x01(\bR\x06delete\x123\n" +
-	"\bdeclared\x18\t \x01(\v2\x17.reprise.v1.QueueLimitsR\bdeclaredB\x06\n" +
-	"\x04_keyB\n" +
-	"\n" +
-	"\b_per_keyB\t\n" +
-	"\a_in_allB\x0e\n" +
-	"\f_max_waitingB\t\n" +
-	"\a_paused\">\n" +
-	"\x13ChangeQueueResponse\x12'\n" +
-	"\x05queue\x18\x01 \x01(\v2\x11.reprise.v1.QueueR\x05queue\"\x8c\x01\n" +
+	"\aholders\x18\x05 \x03(\tR\aholders\"\\\n" +
 	"\x13DeclareQueueRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
-	"\x06limits\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\tR\arelease\x12\x14\n" +
-	"\x05again\x18\x04 \x01(\bR\x05again\"0\n" +
-	"\x14DeclareQueueResponse\x12\x18\n" +
-	"\afollows\x18\x01 \x01(\bR\afollows2\xc5\x02\n" +
-	"\fQueueService\x12K\n" +
-	"\n" +
-	"ListQueues\x12\x1d.reprise.v1.ListQueuesRequest\x1a\x1e.reprise.v1.ListQueuesResponse\x12E\n" +
-	"\bGetQueue\x12\x1b.reprise.v1.GetQueueRequest\x1a\x1c.reprise.v1.GetQueueResponse\x12N\n" +
-	"\vChangeQueue\x12\x1e.reprise.v1.ChangeQueueRequest\x1a\x1f.reprise.v1.ChangeQueueResponse\x12Q\n" +
+	"\x06limits\x18\x02 \x01(\v2\x17.reprise.v1.QueueLimitsR\x06limits\"\x16\n" +
+	"\x14DeclareQueueResponse2a\n" +
+	"\fQueueService\x12Q\n" +
 	"\fDeclareQueue\x12\x1f.reprise.v1.DeclareQueueRequest\x1a .reprise.v1.DeclareQueueResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
@@ -1176,53 +357,24 @@ func file_reprise_v1_queues_proto_rawDescGZIP() []byte {
 }
 
 var file_reprise_v1_queues_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_reprise_v1_queues_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_reprise_v1_queues_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_reprise_v1_queues_proto_goTypes = []any{
-	(QueueLimits_WhenFull)(0),     // 0: reprise.v1.QueueLimits.WhenFull
-	(*QueueLimits)(nil),           // 1: reprise.v1.QueueLimits
-	(*QueueSettings)(nil),         // 2: reprise.v1.QueueSettings
-	(*Queue)(nil),                 // 3: reprise.v1.Queue
-	(*QueueKey)(nil),              // 4: reprise.v1.QueueKey
-	(*QueuedRun)(nil),             // 5: reprise.v1.QueuedRun
-	(*QueuePosition)(nil),         // 6: reprise.v1.QueuePosition
-	(*ListQueuesRequest)(nil),     // 7: reprise.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),    // 8: reprise.v1.ListQueuesResponse
-	(*GetQueueRequest)(nil),       // 9: reprise.v1.GetQueueRequest
-	(*GetQueueResponse)(nil),      // 10: reprise.v1.GetQueueResponse
-	(*ChangeQueueRequest)(nil),    // 11: reprise.v1.ChangeQueueRequest
-	(*ChangeQueueResponse)(nil),   // 12: reprise.v1.ChangeQueueResponse
-	(*DeclareQueueRequest)(nil),   // 13: reprise.v1.DeclareQueueRequest
-	(*DeclareQueueResponse)(nil),  // 14: reprise.v1.DeclareQueueResponse
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(QueueLimits_WhenFull)(0),    // 0: reprise.v1.QueueLimits.WhenFull
+	(*QueueLimits)(nil),          // 1: reprise.v1.QueueLimits
+	(*QueuePosition)(nil),        // 2: reprise.v1.QueuePosition
+	(*DeclareQueueRequest)(nil),  // 3: reprise.v1.DeclareQueueRequest
+	(*DeclareQueueResponse)(nil), // 4: reprise.v1.DeclareQueueResponse
 }
 var file_reprise_v1_queues_proto_depIdxs = []int32{
-	0,  // 0: reprise.v1.QueueLimits.when_full:type_name -> reprise.v1.QueueLimits.WhenFull
-	1,  // 1: reprise.v1.Queue.declared:type_name -> reprise.v1.QueueLimits
-	2,  // 2: reprise.v1.Queue.set:type_name -> reprise.v1.QueueSettings
-	1,  // 3: reprise.v1.Queue.limits:type_name -> reprise.v1.QueueLimits
-	2,  // 4: reprise.v1.QueueKey.set:type_name -> reprise.v1.QueueSettings
-	15, // 5: reprise.v1.QueuedRun.since:type_name -> google.protobuf.Timestamp
-	3,  // 6: reprise.v1.ListQueuesResponse.queues:type_name -> reprise.v1.Queue
-	3,  // 7: reprise.v1.GetQueueResponse.queue:type_name -> reprise.v1.Queue
-	4,  // 8: reprise.v1.GetQueueResponse.keys:type_name -> reprise.v1.QueueKey
-	5,  // 9: reprise.v1.GetQueueResponse.holders:type_name -> reprise.v1.QueuedRun
-	5,  // 10: reprise.v1.GetQueueResponse.waiters:type_name -> reprise.v1.QueuedRun
-	1,  // 11: reprise.v1.ChangeQueueRequest.declared:type_name -> reprise.v1.QueueLimits
-	3,  // 12: reprise.v1.ChangeQueueResponse.queue:type_name -> reprise.v1.Queue
-	1,  // 13: reprise.v1.DeclareQueueRequest.limits:type_name -> reprise.v1.QueueLimits
-	7,  // 14: reprise.v1.QueueService.ListQueues:input_type -> reprise.v1.ListQueuesRequest
-	9,  // 15: reprise.v1.QueueService.GetQueue:input_type -> reprise.v1.GetQueueRequest
-	11, // 16: reprise.v1.QueueService.ChangeQueue:input_type -> reprise.v1.ChangeQueueRequest
-	13, // 17: reprise.v1.QueueService.DeclareQueue:input_type -> reprise.v1.DeclareQueueRequest
-	8,  // 18: reprise.v1.QueueService.ListQueues:output_type -> reprise.v1.ListQueuesResponse
-	10, // 19: reprise.v1.QueueService.GetQueue:output_type -> reprise.v1.GetQueueResponse
-	12, // 20: reprise.v1.QueueService.ChangeQueue:output_type -> reprise.v1.ChangeQueueResponse
-	14, // 21: reprise.v1.QueueService.DeclareQueue:output_type -> reprise.v1.DeclareQueueResponse
-	18, // [18:22] is the sub-list for method output_type
-	14, // [14:18] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	0, // 0: reprise.v1.QueueLimits.when_full:type_name -> reprise.v1.QueueLimits.WhenFull
+	1, // 1: reprise.v1.DeclareQueueRequest.limits:type_name -> reprise.v1.QueueLimits
+	3, // 2: reprise.v1.QueueService.DeclareQueue:input_type -> reprise.v1.DeclareQueueRequest
+	4, // 3: reprise.v1.QueueService.DeclareQueue:output_type -> reprise.v1.DeclareQueueResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_queues_proto_init() }
@@ -1230,16 +382,13 @@ func file_reprise_v1_queues_proto_init() {
 	if File_reprise_v1_queues_proto != nil {
 		return
 	}
-	file_reprise_v1_queues_proto_msgTypes[1].OneofWrappers = []any{}
-	file_reprise_v1_queues_proto_msgTypes[8].OneofWrappers = []any{}
-	file_reprise_v1_queues_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_queues_proto_rawDesc), len(file_reprise_v1_queues_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

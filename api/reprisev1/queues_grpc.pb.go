@@ -21,9 +21,6 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	QueueService_ListQueues_FullMethodName   = "/reprise.v1.QueueService/ListQueues"
-	QueueService_GetQueue_FullMethodName     = "/reprise.v1.QueueService/GetQueue"
-	QueueService_ChangeQueue_FullMethodName  = "/reprise.v1.QueueService/ChangeQueue"
 	QueueService_DeclareQueue_FullMethodName = "/reprise.v1.QueueService/DeclareQueue"
 )
 
@@ -31,15 +28,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// QueueService shows and changes the queues of a task hub. The metadata is that of TaskHubSidecarService.
+// QueueService has what a worker of release 0.6 calls, and what a node of that release answers.
+// The metadata is that of TaskHubSidecarService.
 type QueueServiceClient interface {
-	// ListQueues returns all queues, sorted by name.
-	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
-	// GetQueue returns a queue with a page of its keys, or with one key and its runs.
-	GetQueue(ctx context.Context, in *GetQueueRequest, opts ...grpc.CallOption) (*GetQueueResponse, error)
-	// ChangeQueue changes what operators have set for a queue or for a key. It returns when that is committed.
-	// A change that sets a limit creates the queue.
-	ChangeQueue(ctx context.Context, in *ChangeQueueRequest, opts ...grpc.CallOption) (*ChangeQueueResponse, error)
 	// DeclareQueue tells the cluster the limits that the code has for a queue, and creates it if necessary.
 	// What operators have set stays, and wins.
 	DeclareQueue(ctx context.Context, in *DeclareQueueRequest, opts ...grpc.CallOption) (*DeclareQueueResponse, error)
@@ -51,36 +42,6 @@ type queueServiceClient struct {
 
 func NewQueueServiceClient(cc grpc.ClientConnInterface) QueueServiceClient {
 	return &queueServiceClient{cc}
-}
-
-func (c *queueServiceClient) ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListQueuesResponse)
-	err := c.cc.Invoke(ctx, QueueService_ListQueues_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *queueServiceClient) GetQueue(ctx context.Context, in *GetQueueRequest, opts ...grpc.CallOption) (*GetQueueResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(GetQueueResponse)
-	err := c.cc.Invoke(ctx, QueueService_GetQueue_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *queueServiceClient) ChangeQueue(ctx context.Context, in *ChangeQueueRequest, opts ...grpc.CallOption) (*ChangeQueueResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ChangeQueueResponse)
-	err := c.cc.Invoke(ctx, QueueService_ChangeQueue_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (c *queueServiceClient) DeclareQueue(ctx context.Context, in *DeclareQueueRequest, opts ...grpc.CallOption) (*DeclareQueueResponse, error) {
@@ -97,15 +58,9 @@ func (c *queueServiceClient) DeclareQueue(ctx context.Context, in *DeclareQueueR
 // All implementations must embed UnimplementedQueueServiceServer
 // for forward compatibility.
 //
-// QueueService shows and changes the queues of a task hub. The metadata is that of TaskHubSidecarService.
+// QueueService has what a worker of release 0.6 calls, and what a node of that release answers.
+// The metadata is that of TaskHubSidecarService.
 type QueueServiceServer interface {
-	// ListQueues returns all queues, sorted by name.
-	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
-	// GetQueue returns a queue with a page of its keys, or with one key and its runs.
-	GetQueue(context.Context, *GetQueueRequest) (*GetQueueResponse, error)
-	// ChangeQueue changes what operators have set for a queue or for a key. It returns when that is committed.
-	// A change that sets a limit creates the queue.
-	ChangeQueue(context.Context, *ChangeQueueRequest) (*ChangeQueueResponse, error)
 	// DeclareQueue tells the cluster the limits that the code has for a queue, and creates it if necessary.
 	// What operators have set stays, and wins.
 	DeclareQueue(context.Context, *DeclareQueueRequest) (*DeclareQueueResponse, error)
@@ -119,15 +74,6 @@ type QueueServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedQueueServiceServer struct{}
 
-func (UnimplementedQueueServiceServer) ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListQueues not implemented")
-}
-func (UnimplementedQueueServiceServer) GetQueue(context.Context, *GetQueueRequest) (*GetQueueResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetQueue not implemented")
-}
-func (UnimplementedQueueServiceServer) ChangeQueue(context.Context, *ChangeQueueRequest) (*ChangeQueueResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ChangeQueue not implemented")
-}
 func (UnimplementedQueueServiceServer) DeclareQueue(context.Context, *DeclareQueueRequest) (*DeclareQueueResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeclareQueue not implemented")
 }
@@ -150,60 +96,6 @@ func RegisterQueueServiceServer(s grpc.ServiceRegistrar, srv QueueServiceServer)
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&QueueService_ServiceDesc, srv)
-}
-
-func _QueueService_ListQueues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListQueuesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QueueServiceServer).ListQueues(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: QueueService_ListQueues_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QueueServiceServer).ListQueues(ctx, req.(*ListQueuesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _QueueService_GetQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetQueueRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QueueServiceServer).GetQueue(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: QueueService_GetQueue_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QueueServiceServer).GetQueue(ctx, req.(*GetQueueRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _QueueService_ChangeQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ChangeQueueRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QueueServiceServer).ChangeQueue(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: QueueService_ChangeQueue_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QueueServiceServer).ChangeQueue(ctx, req.(*ChangeQueueRequest))
-	}
-	return interceptor(ctx, in, info, handler)
 }
 
 func _QueueService_DeclareQueue_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -231,18 +123,6 @@ var QueueService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "reprise.v1.QueueService",
 	HandlerType: (*QueueServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "ListQueues",
-			Handler:    _QueueService_ListQueues_Handler,
-		},
-		{
-			MethodName: "GetQueue",
-			Handler:    _QueueService_GetQueue_Handler,
-		},
-		{
-			MethodName: "ChangeQueue",
-			Handler:    _QueueService_ChangeQueue_Handler,
-		},
 		{
 			MethodName: "DeclareQueue",
 			Handler:    _QueueService_DeclareQueue_Handler,

@@ -299,13 +299,9 @@ type Schedule struct {
 	// counted is how many runs count for spec.runs: all but triggers and backfills.
 	Counted int64 `protobuf:"varint,14,opt,name=counted,proto3" json:"counted,omitempty"`
 	// warnings say why the schedule may run at other times than its author thinks. They are for people.
-	Warnings []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// declared_by is the release whose declaration counts. declared_status is applied, overridden, differs or resetting.
-	// Both are empty if no code has declared the schedule.
-	DeclaredBy     string `protobuf:"bytes,16,opt,name=declared_by,json=declaredBy,proto3" json:"declared_by,omitempty"`
-	DeclaredStatus string `protobuf:"bytes,17,opt,name=declared_status,json=declaredStatus,proto3" json:"declared_status,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Warnings      []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Schedule) Reset() {
@@ -441,20 +437,6 @@ func (x *Schedule) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
-}
-
-func (x *Schedule) GetDeclaredBy() string {
-	if x != nil {
-		return x.DeclaredBy
-	}
-	return ""
-}
-
-func (x *Schedule) GetDeclaredStatus() string {
-	if x != nil {
-		return x.DeclaredStatus
-	}
-	return ""
 }
 
 // ScheduledRun is an orchestration that a schedule has started, or a signal that it has sent.
@@ -705,264 +687,6 @@ func (*CreateScheduleResponse) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{6}
 }
 
-type ReplaceScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spec          *ScheduleSpec          `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReplaceScheduleRequest) Reset() {
-	*x = ReplaceScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReplaceScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReplaceScheduleRequest) ProtoMessage() {}
-
-func (x *ReplaceScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReplaceScheduleRequest.ProtoReflect.Descriptor instead.
-func (*ReplaceScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *ReplaceScheduleRequest) GetSpec() *ScheduleSpec {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-type ReplaceScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReplaceScheduleResponse) Reset() {
-	*x = ReplaceScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReplaceScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReplaceScheduleResponse) ProtoMessage() {}
-
-func (x *ReplaceScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReplaceScheduleResponse.ProtoReflect.Descriptor instead.
-func (*ReplaceScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{8}
-}
-
-type DeclareScheduleRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Spec  *ScheduleSpec          `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	// release names the release of the code, as a list of workers does.
-	Release       string `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeclareScheduleRequest) Reset() {
-	*x = DeclareScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeclareScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeclareScheduleRequest) ProtoMessage() {}
-
-func (x *DeclareScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeclareScheduleRequest.ProtoReflect.Descriptor instead.
-func (*DeclareScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *DeclareScheduleRequest) GetSpec() *ScheduleSpec {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *DeclareScheduleRequest) GetRelease() string {
-	if x != nil {
-		return x.Release
-	}
-	return ""
-}
-
-type DeclareScheduleResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// changed: the call has created the schedule, or replaced its settings.
-	Changed       bool `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeclareScheduleResponse) Reset() {
-	*x = DeclareScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeclareScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeclareScheduleResponse) ProtoMessage() {}
-
-func (x *DeclareScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeclareScheduleResponse.ProtoReflect.Descriptor instead.
-func (*DeclareScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *DeclareScheduleResponse) GetChanged() bool {
-	if x != nil {
-		return x.Changed
-	}
-	return false
-}
-
-type ResetScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ResetScheduleRequest) Reset() {
-	*x = ResetScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ResetScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ResetScheduleRequest) ProtoMessage() {}
-
-func (x *ResetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ResetScheduleRequest.ProtoReflect.Descriptor instead.
-func (*ResetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ResetScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type ResetScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ResetScheduleResponse) Reset() {
-	*x = ResetScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ResetScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ResetScheduleResponse) ProtoMessage() {}
-
-func (x *ResetScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ResetScheduleResponse.ProtoReflect.Descriptor instead.
-func (*ResetScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{12}
-}
-
 type GetScheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -972,7 +696,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +708,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[13]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -997,7 +721,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{13}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetScheduleRequest) GetName() string {
@@ -1018,7 +742,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +754,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[14]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +767,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{14}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListSchedulesRequest) GetCursor() string {
@@ -1071,7 +795,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +807,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[15]
+	mi := &file_reprise_v1_schedules_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +820,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{15}
+	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*Schedule {
@@ -1111,467 +835,6 @@ func (x *ListSchedulesResponse) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
-}
-
-type PauseScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PauseScheduleRequest) Reset() {
-	*x = PauseScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PauseScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PauseScheduleRequest) ProtoMessage() {}
-
-func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
-func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *PauseScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *PauseScheduleRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-type PauseScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PauseScheduleResponse) Reset() {
-	*x = PauseScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PauseScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PauseScheduleResponse) ProtoMessage() {}
-
-func (x *PauseScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PauseScheduleResponse.ProtoReflect.Descriptor instead.
-func (*PauseScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{17}
-}
-
-type ResumeScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ResumeScheduleRequest) Reset() {
-	*x = ResumeScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ResumeScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ResumeScheduleRequest) ProtoMessage() {}
-
-func (x *ResumeScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[18]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ResumeScheduleRequest.ProtoReflect.Descriptor instead.
-func (*ResumeScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{18}
-}
-
-func (x *ResumeScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type ResumeScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ResumeScheduleResponse) Reset() {
-	*x = ResumeScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ResumeScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ResumeScheduleResponse) ProtoMessage() {}
-
-func (x *ResumeScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[19]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ResumeScheduleResponse.ProtoReflect.Descriptor instead.
-func (*ResumeScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{19}
-}
-
-type TriggerScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TriggerScheduleRequest) Reset() {
-	*x = TriggerScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TriggerScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TriggerScheduleRequest) ProtoMessage() {}
-
-func (x *TriggerScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[20]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TriggerScheduleRequest.ProtoReflect.Descriptor instead.
-func (*TriggerScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{20}
-}
-
-func (x *TriggerScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type TriggerScheduleResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// instance_id is the new orchestration. Empty: an entity got a signal, or the run waits for the one before.
-	InstanceId    string `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TriggerScheduleResponse) Reset() {
-	*x = TriggerScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TriggerScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TriggerScheduleResponse) ProtoMessage() {}
-
-func (x *TriggerScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TriggerScheduleResponse.ProtoReflect.Descriptor instead.
-func (*TriggerScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *TriggerScheduleResponse) GetInstanceId() string {
-	if x != nil {
-		return x.InstanceId
-	}
-	return ""
-}
-
-type BackfillScheduleRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// from and to are the first and the last moment.
-	From *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	To   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	// again also runs times that have run before.
-	Again bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
-	// count lets the call only count the times.
-	Count         bool `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BackfillScheduleRequest) Reset() {
-	*x = BackfillScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BackfillScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BackfillScheduleRequest) ProtoMessage() {}
-
-func (x *BackfillScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BackfillScheduleRequest.ProtoReflect.Descriptor instead.
-func (*BackfillScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *BackfillScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *BackfillScheduleRequest) GetFrom() *timestamppb.Timestamp {
-	if x != nil {
-		return x.From
-	}
-	return nil
-}
-
-func (x *BackfillScheduleRequest) GetTo() *timestamppb.Timestamp {
-	if x != nil {
-		return x.To
-	}
-	return nil
-}
-
-func (x *BackfillScheduleRequest) GetAgain() bool {
-	if x != nil {
-		return x.Again
-	}
-	return false
-}
-
-func (x *BackfillScheduleRequest) GetCount() bool {
-	if x != nil {
-		return x.Count
-	}
-	return false
-}
-
-type BackfillScheduleResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// times is how many times will run; with count, how many would.
-	Times         int64 `protobuf:"varint,1,opt,name=times,proto3" json:"times,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BackfillScheduleResponse) Reset() {
-	*x = BackfillScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BackfillScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BackfillScheduleResponse) ProtoMessage() {}
-
-func (x *BackfillScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BackfillScheduleResponse.ProtoReflect.Descriptor instead.
-func (*BackfillScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *BackfillScheduleResponse) GetTimes() int64 {
-	if x != nil {
-		return x.Times
-	}
-	return 0
-}
-
-type DeleteScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteScheduleRequest) Reset() {
-	*x = DeleteScheduleRequest{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteScheduleRequest) ProtoMessage() {}
-
-func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
-func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *DeleteScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type DeleteScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteScheduleResponse) Reset() {
-	*x = DeleteScheduleResponse{}
-	mi := &file_reprise_v1_schedules_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteScheduleResponse) ProtoMessage() {}
-
-func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_schedules_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
-func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_schedules_proto_rawDescGZIP(), []int{25}
 }
 
 var File_reprise_v1_schedules_proto protoreflect.FileDescriptor
@@ -1605,7 +868,7 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06entity\x18\x03 \x01(\tR\x06entity\x12\x1c\n" +
 	"\toperation\x18\x04 \x01(\tR\toperation\x121\n" +
 	"\x05input\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x05input\x12\x1a\n" +
-	"\btemplate\x18\x06 \x01(\tR\btemplate\"\x8e\x05\n" +
+	"\btemplate\x18\x06 \x01(\tR\btemplate\"\xc4\x04\n" +
 	"\bSchedule\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12\x16\n" +
@@ -1622,10 +885,7 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06failed\x18\f \x01(\x03R\x06failed\x12#\n" +
 	"\rskipped_count\x18\r \x01(\x03R\fskippedCount\x12\x18\n" +
 	"\acounted\x18\x0e \x01(\x03R\acounted\x12\x1a\n" +
-	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x1f\n" +
-	"\vdeclared_by\x18\x10 \x01(\tR\n" +
-	"declaredBy\x12'\n" +
-	"\x0fdeclared_status\x18\x11 \x01(\tR\x0edeclaredStatus\"\xa7\x02\n" +
+	"\bwarnings\x18\x0f \x03(\tR\bwarnings\"\xa7\x02\n" +
 	"\fScheduledRun\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -1642,18 +902,7 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"E\n" +
 	"\x15CreateScheduleRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\"\x18\n" +
-	"\x16CreateScheduleResponse\"F\n" +
-	"\x16ReplaceScheduleRequest\x12,\n" +
-	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\"\x19\n" +
-	"\x17ReplaceScheduleResponse\"`\n" +
-	"\x16DeclareScheduleRequest\x12,\n" +
-	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\tR\arelease\"3\n" +
-	"\x17DeclareScheduleResponse\x12\x18\n" +
-	"\achanged\x18\x01 \x01(\bR\achanged\"*\n" +
-	"\x14ResetScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
-	"\x15ResetScheduleResponse\"(\n" +
+	"\x16CreateScheduleResponse\"(\n" +
 	"\x12GetScheduleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"D\n" +
 	"\x14ListSchedulesRequest\x12\x16\n" +
@@ -1661,42 +910,11 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\"c\n" +
 	"\x15ListSchedulesResponse\x122\n" +
 	"\tschedules\x18\x01 \x03(\v2\x14.reprise.v1.ScheduleR\tschedules\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"B\n" +
-	"\x14PauseScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x17\n" +
-	"\x15PauseScheduleResponse\"+\n" +
-	"\x15ResumeScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
-	"\x16ResumeScheduleResponse\",\n" +
-	"\x16TriggerScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\":\n" +
-	"\x17TriggerScheduleResponse\x12\x1f\n" +
-	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\"\xb5\x01\n" +
-	"\x17BackfillScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
-	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
-	"\x02to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12\x14\n" +
-	"\x05again\x18\x04 \x01(\bR\x05again\x12\x14\n" +
-	"\x05count\x18\x05 \x01(\bR\x05count\"0\n" +
-	"\x18BackfillScheduleResponse\x12\x14\n" +
-	"\x05times\x18\x01 \x01(\x03R\x05times\"+\n" +
-	"\x15DeleteScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
-	"\x16DeleteScheduleResponse2\xd6\a\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor2\x85\x02\n" +
 	"\x0fScheduleService\x12W\n" +
-	"\x0eCreateSchedule\x12!.reprise.v1.CreateScheduleRequest\x1a\".reprise.v1.CreateScheduleResponse\x12Z\n" +
-	"\x0fReplaceSchedule\x12\".reprise.v1.ReplaceScheduleRequest\x1a#.reprise.v1.ReplaceScheduleResponse\x12Z\n" +
-	"\x0fDeclareSchedule\x12\".reprise.v1.DeclareScheduleRequest\x1a#.reprise.v1.DeclareScheduleResponse\x12T\n" +
-	"\rResetSchedule\x12 .reprise.v1.ResetScheduleRequest\x1a!.reprise.v1.ResetScheduleResponse\x12C\n" +
+	"\x0eCreateSchedule\x12!.reprise.v1.CreateScheduleRequest\x1a\".reprise.v1.CreateScheduleResponse\x12C\n" +
 	"\vGetSchedule\x12\x1e.reprise.v1.GetScheduleRequest\x1a\x14.reprise.v1.Schedule\x12T\n" +
-	"\rListSchedules\x12 .reprise.v1.ListSchedulesRequest\x1a!.reprise.v1.ListSchedulesResponse\x12T\n" +
-	"\rPauseSchedule\x12 .reprise.v1.PauseScheduleRequest\x1a!.reprise.v1.PauseScheduleResponse\x12W\n" +
-	"\x0eResumeSchedule\x12!.reprise.v1.ResumeScheduleRequest\x1a\".reprise.v1.ResumeScheduleResponse\x12Z\n" +
-	"\x0fTriggerSchedule\x12\".reprise.v1.TriggerScheduleRequest\x1a#.reprise.v1.TriggerScheduleResponse\x12]\n" +
-	"\x10BackfillSchedule\x12#.reprise.v1.BackfillScheduleRequest\x1a$.reprise.v1.BackfillScheduleResponse\x12W\n" +
-	"\x0eDeleteSchedule\x12!.reprise.v1.DeleteScheduleRequest\x1a\".reprise.v1.DeleteScheduleResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\rListSchedules\x12 .reprise.v1.ListSchedulesRequest\x1a!.reprise.v1.ListSchedulesResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_schedules_proto_rawDescOnce sync.Once
@@ -1710,92 +928,56 @@ func file_reprise_v1_schedules_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_schedules_proto_rawDescData
 }
 
-var file_reprise_v1_schedules_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_reprise_v1_schedules_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_reprise_v1_schedules_proto_goTypes = []any{
-	(*ScheduleSpec)(nil),             // 0: reprise.v1.ScheduleSpec
-	(*ScheduleTarget)(nil),           // 1: reprise.v1.ScheduleTarget
-	(*Schedule)(nil),                 // 2: reprise.v1.Schedule
-	(*ScheduledRun)(nil),             // 3: reprise.v1.ScheduledRun
-	(*SkippedTime)(nil),              // 4: reprise.v1.SkippedTime
-	(*CreateScheduleRequest)(nil),    // 5: reprise.v1.CreateScheduleRequest
-	(*CreateScheduleResponse)(nil),   // 6: reprise.v1.CreateScheduleResponse
-	(*ReplaceScheduleRequest)(nil),   // 7: reprise.v1.ReplaceScheduleRequest
-	(*ReplaceScheduleResponse)(nil),  // 8: reprise.v1.ReplaceScheduleResponse
-	(*DeclareScheduleRequest)(nil),   // 9: reprise.v1.DeclareScheduleRequest
-	(*DeclareScheduleResponse)(nil),  // 10: reprise.v1.DeclareScheduleResponse
-	(*ResetScheduleRequest)(nil),     // 11: reprise.v1.ResetScheduleRequest
-	(*ResetScheduleResponse)(nil),    // 12: reprise.v1.ResetScheduleResponse
-	(*GetScheduleRequest)(nil),       // 13: reprise.v1.GetScheduleRequest
-	(*ListSchedulesRequest)(nil),     // 14: reprise.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),    // 15: reprise.v1.ListSchedulesResponse
-	(*PauseScheduleRequest)(nil),     // 16: reprise.v1.PauseScheduleRequest
-	(*PauseScheduleResponse)(nil),    // 17: reprise.v1.PauseScheduleResponse
-	(*ResumeScheduleRequest)(nil),    // 18: reprise.v1.ResumeScheduleRequest
-	(*ResumeScheduleResponse)(nil),   // 19: reprise.v1.ResumeScheduleResponse
-	(*TriggerScheduleRequest)(nil),   // 20: reprise.v1.TriggerScheduleRequest
-	(*TriggerScheduleResponse)(nil),  // 21: reprise.v1.TriggerScheduleResponse
-	(*BackfillScheduleRequest)(nil),  // 22: reprise.v1.BackfillScheduleRequest
-	(*BackfillScheduleResponse)(nil), // 23: reprise.v1.BackfillScheduleResponse
-	(*DeleteScheduleRequest)(nil),    // 24: reprise.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),   // 25: reprise.v1.DeleteScheduleResponse
-	nil,                              // 26: reprise.v1.ScheduleSpec.TagsEntry
-	(*durationpb.Duration)(nil),      // 27: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 28: google.protobuf.Timestamp
-	(*wrapperspb.BytesValue)(nil),    // 29: google.protobuf.BytesValue
+	(*ScheduleSpec)(nil),           // 0: reprise.v1.ScheduleSpec
+	(*ScheduleTarget)(nil),         // 1: reprise.v1.ScheduleTarget
+	(*Schedule)(nil),               // 2: reprise.v1.Schedule
+	(*ScheduledRun)(nil),           // 3: reprise.v1.ScheduledRun
+	(*SkippedTime)(nil),            // 4: reprise.v1.SkippedTime
+	(*CreateScheduleRequest)(nil),  // 5: reprise.v1.CreateScheduleRequest
+	(*CreateScheduleResponse)(nil), // 6: reprise.v1.CreateScheduleResponse
+	(*GetScheduleRequest)(nil),     // 7: reprise.v1.GetScheduleRequest
+	(*ListSchedulesRequest)(nil),   // 8: reprise.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),  // 9: reprise.v1.ListSchedulesResponse
+	nil,                            // 10: reprise.v1.ScheduleSpec.TagsEntry
+	(*durationpb.Duration)(nil),    // 11: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),  // 12: google.protobuf.Timestamp
+	(*wrapperspb.BytesValue)(nil),  // 13: google.protobuf.BytesValue
 }
 var file_reprise_v1_schedules_proto_depIdxs = []int32{
-	26, // 0: reprise.v1.ScheduleSpec.tags:type_name -> reprise.v1.ScheduleSpec.TagsEntry
-	27, // 1: reprise.v1.ScheduleSpec.every:type_name -> google.protobuf.Duration
-	27, // 2: reprise.v1.ScheduleSpec.jitter:type_name -> google.protobuf.Duration
-	28, // 3: reprise.v1.ScheduleSpec.from:type_name -> google.protobuf.Timestamp
-	28, // 4: reprise.v1.ScheduleSpec.until:type_name -> google.protobuf.Timestamp
+	10, // 0: reprise.v1.ScheduleSpec.tags:type_name -> reprise.v1.ScheduleSpec.TagsEntry
+	11, // 1: reprise.v1.ScheduleSpec.every:type_name -> google.protobuf.Duration
+	11, // 2: reprise.v1.ScheduleSpec.jitter:type_name -> google.protobuf.Duration
+	12, // 3: reprise.v1.ScheduleSpec.from:type_name -> google.protobuf.Timestamp
+	12, // 4: reprise.v1.ScheduleSpec.until:type_name -> google.protobuf.Timestamp
 	1,  // 5: reprise.v1.ScheduleSpec.target:type_name -> reprise.v1.ScheduleTarget
-	27, // 6: reprise.v1.ScheduleSpec.too_late:type_name -> google.protobuf.Duration
-	29, // 7: reprise.v1.ScheduleTarget.input:type_name -> google.protobuf.BytesValue
+	11, // 6: reprise.v1.ScheduleSpec.too_late:type_name -> google.protobuf.Duration
+	13, // 7: reprise.v1.ScheduleTarget.input:type_name -> google.protobuf.BytesValue
 	0,  // 8: reprise.v1.Schedule.spec:type_name -> reprise.v1.ScheduleSpec
-	28, // 9: reprise.v1.Schedule.created:type_name -> google.protobuf.Timestamp
-	28, // 10: reprise.v1.Schedule.changed:type_name -> google.protobuf.Timestamp
-	28, // 11: reprise.v1.Schedule.next:type_name -> google.protobuf.Timestamp
+	12, // 9: reprise.v1.Schedule.created:type_name -> google.protobuf.Timestamp
+	12, // 10: reprise.v1.Schedule.changed:type_name -> google.protobuf.Timestamp
+	12, // 11: reprise.v1.Schedule.next:type_name -> google.protobuf.Timestamp
 	3,  // 12: reprise.v1.Schedule.running:type_name -> reprise.v1.ScheduledRun
 	3,  // 13: reprise.v1.Schedule.recent:type_name -> reprise.v1.ScheduledRun
 	4,  // 14: reprise.v1.Schedule.skipped:type_name -> reprise.v1.SkippedTime
-	28, // 15: reprise.v1.ScheduledRun.time:type_name -> google.protobuf.Timestamp
-	28, // 16: reprise.v1.ScheduledRun.began:type_name -> google.protobuf.Timestamp
-	28, // 17: reprise.v1.ScheduledRun.ended:type_name -> google.protobuf.Timestamp
-	28, // 18: reprise.v1.SkippedTime.time:type_name -> google.protobuf.Timestamp
+	12, // 15: reprise.v1.ScheduledRun.time:type_name -> google.protobuf.Timestamp
+	12, // 16: reprise.v1.ScheduledRun.began:type_name -> google.protobuf.Timestamp
+	12, // 17: reprise.v1.ScheduledRun.ended:type_name -> google.protobuf.Timestamp
+	12, // 18: reprise.v1.SkippedTime.time:type_name -> google.protobuf.Timestamp
 	0,  // 19: reprise.v1.CreateScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
-	0,  // 20: reprise.v1.ReplaceScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
-	0,  // 21: reprise.v1.DeclareScheduleRequest.spec:type_name -> reprise.v1.ScheduleSpec
-	2,  // 22: reprise.v1.ListSchedulesResponse.schedules:type_name -> reprise.v1.Schedule
-	28, // 23: reprise.v1.BackfillScheduleRequest.from:type_name -> google.protobuf.Timestamp
-	28, // 24: reprise.v1.BackfillScheduleRequest.to:type_name -> google.protobuf.Timestamp
-	5,  // 25: reprise.v1.ScheduleService.CreateSchedule:input_type -> reprise.v1.CreateScheduleRequest
-	7,  // 26: reprise.v1.ScheduleService.ReplaceSchedule:input_type -> reprise.v1.ReplaceScheduleRequest
-	9,  // 27: reprise.v1.ScheduleService.DeclareSchedule:input_type -> reprise.v1.DeclareScheduleRequest
-	11, // 28: reprise.v1.ScheduleService.ResetSchedule:input_type -> reprise.v1.ResetScheduleRequest
-	13, // 29: reprise.v1.ScheduleService.GetSchedule:input_type -> reprise.v1.GetScheduleRequest
-	14, // 30: reprise.v1.ScheduleService.ListSchedules:input_type -> reprise.v1.ListSchedulesRequest
-	16, // 31: reprise.v1.ScheduleService.PauseSchedule:input_type -> reprise.v1.PauseScheduleRequest
-	18, // 32: reprise.v1.ScheduleService.ResumeSchedule:input_type -> reprise.v1.ResumeScheduleRequest
-	20, // 33: reprise.v1.ScheduleService.TriggerSchedule:input_type -> reprise.v1.TriggerScheduleRequest
-	22, // 34: reprise.v1.ScheduleService.BackfillSchedule:input_type -> reprise.v1.BackfillScheduleRequest
-	24, // 35: reprise.v1.ScheduleService.DeleteSchedule:input_type -> reprise.v1.DeleteScheduleRequest
-	6,  // 36: reprise.v1.ScheduleService.CreateSchedule:output_type -> reprise.v1.CreateScheduleResponse
-	8,  // 37: reprise.v1.ScheduleService.ReplaceSchedule:output_type -> reprise.v1.ReplaceScheduleResponse
-	10, // 38: reprise.v1.ScheduleService.DeclareSchedule:output_type -> reprise.v1.DeclareScheduleResponse
-	12, // 39: reprise.v1.ScheduleService.ResetSchedule:output_type -> reprise.v1.ResetScheduleResponse
-	2,  // 40: reprise.v1.ScheduleService.GetSchedule:output_type -> reprise.v1.Schedule
-	15, // 41: reprise.v1.ScheduleService.ListSchedules:output_type -> reprise.v1.ListSchedulesResponse
-	17, // 42: reprise.v1.ScheduleService.PauseSchedule:output_type -> reprise.v1.PauseScheduleResponse
-	19, // 43: reprise.v1.ScheduleService.ResumeSchedule:output_type -> reprise.v1.ResumeScheduleResponse
-	21, // 44: reprise.v1.ScheduleService.TriggerSchedule:output_type -> reprise.v1.TriggerScheduleResponse
-	23, // 45: reprise.v1.ScheduleService.BackfillSchedule:output_type -> reprise.v1.BackfillScheduleResponse
-	25, // 46: reprise.v1.ScheduleService.DeleteSchedule:output_type -> reprise.v1.DeleteScheduleResponse
-	36, // [36:47] is the sub-list for method output_type
-	25, // [25:36] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	2,  // 20: reprise.v1.ListSchedulesResponse.schedules:type_name -> reprise.v1.Schedule
+	5,  // 21: reprise.v1.ScheduleService.CreateSchedule:input_type -> reprise.v1.CreateScheduleRequest
+	7,  // 22: reprise.v1.ScheduleService.GetSchedule:input_type -> reprise.v1.GetScheduleRequest
+	8,  // 23: reprise.v1.ScheduleService.ListSchedules:input_type -> reprise.v1.ListSchedulesRequest
+	6,  // 24: reprise.v1.ScheduleService.CreateSchedule:output_type -> reprise.v1.CreateScheduleResponse
+	2,  // 25: reprise.v1.ScheduleService.GetSchedule:output_type -> reprise.v1.Schedule
+	9,  // 26: reprise.v1.ScheduleService.ListSchedules:output_type -> reprise.v1.ListSchedulesResponse
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_schedules_proto_init() }
@@ -1809,7 +991,7 @@ func file_reprise_v1_schedules_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_schedules_proto_rawDesc), len(file_reprise_v1_schedules_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

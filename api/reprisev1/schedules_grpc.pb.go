@@ -21,50 +21,24 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ScheduleService_CreateSchedule_FullMethodName   = "/reprise.v1.ScheduleService/CreateSchedule"
-	ScheduleService_ReplaceSchedule_FullMethodName  = "/reprise.v1.ScheduleService/ReplaceSchedule"
-	ScheduleService_DeclareSchedule_FullMethodName  = "/reprise.v1.ScheduleService/DeclareSchedule"
-	ScheduleService_ResetSchedule_FullMethodName    = "/reprise.v1.ScheduleService/ResetSchedule"
-	ScheduleService_GetSchedule_FullMethodName      = "/reprise.v1.ScheduleService/GetSchedule"
-	ScheduleService_ListSchedules_FullMethodName    = "/reprise.v1.ScheduleService/ListSchedules"
-	ScheduleService_PauseSchedule_FullMethodName    = "/reprise.v1.ScheduleService/PauseSchedule"
-	ScheduleService_ResumeSchedule_FullMethodName   = "/reprise.v1.ScheduleService/ResumeSchedule"
-	ScheduleService_TriggerSchedule_FullMethodName  = "/reprise.v1.ScheduleService/TriggerSchedule"
-	ScheduleService_BackfillSchedule_FullMethodName = "/reprise.v1.ScheduleService/BackfillSchedule"
-	ScheduleService_DeleteSchedule_FullMethodName   = "/reprise.v1.ScheduleService/DeleteSchedule"
+	ScheduleService_CreateSchedule_FullMethodName = "/reprise.v1.ScheduleService/CreateSchedule"
+	ScheduleService_GetSchedule_FullMethodName    = "/reprise.v1.ScheduleService/GetSchedule"
+	ScheduleService_ListSchedules_FullMethodName  = "/reprise.v1.ScheduleService/ListSchedules"
 )
 
 // ScheduleServiceClient is the client API for ScheduleService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ScheduleService manages the schedules of a task hub. The metadata is that of TaskHubSidecarService. A
-// call that changes a schedule returns when that is committed.
+// ScheduleService has what a worker and preflight of release 0.6 call, and what a node of that release answers.
+// The metadata is that of TaskHubSidecarService.
 type ScheduleServiceClient interface {
 	// CreateSchedule creates a schedule. If one has the name, it fails with ALREADY_EXISTS.
 	CreateSchedule(ctx context.Context, in *CreateScheduleRequest, opts ...grpc.CallOption) (*CreateScheduleResponse, error)
-	// ReplaceSchedule gives a schedule new settings, which apply to later times. It keeps its runs, and stays
-	// paused if it is paused. If there is no schedule with the name, it creates one.
-	ReplaceSchedule(ctx context.Context, in *ReplaceScheduleRequest, opts ...grpc.CallOption) (*ReplaceScheduleResponse, error)
-	// DeclareSchedule is for a program that has the schedule in its code. It creates the schedule, or gives it the
-	// settings of the newest release that runs. It ignores a canary, and does not undo ReplaceSchedule.
-	DeclareSchedule(ctx context.Context, in *DeclareScheduleRequest, opts ...grpc.CallOption) (*DeclareScheduleResponse, error)
-	// ResetSchedule lets the next declaration undo ReplaceSchedule.
-	ResetSchedule(ctx context.Context, in *ResetScheduleRequest, opts ...grpc.CallOption) (*ResetScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times and last runs.
 	GetSchedule(ctx context.Context, in *GetScheduleRequest, opts ...grpc.CallOption) (*Schedule, error)
 	// ListSchedules returns a page of the schedules of the task hub.
 	ListSchedules(ctx context.Context, in *ListSchedulesRequest, opts ...grpc.CallOption) (*ListSchedulesResponse, error)
-	// PauseSchedule stops a schedule until somebody resumes it. What it has started runs on.
-	PauseSchedule(ctx context.Context, in *PauseScheduleRequest, opts ...grpc.CallOption) (*PauseScheduleResponse, error)
-	// ResumeSchedule lets a paused schedule go on. Times that passed during the pause are missed times.
-	ResumeSchedule(ctx context.Context, in *ResumeScheduleRequest, opts ...grpc.CallOption) (*ResumeScheduleResponse, error)
-	// TriggerSchedule runs a schedule now, unless it must not overlap the run before.
-	TriggerSchedule(ctx context.Context, in *TriggerScheduleRequest, opts ...grpc.CallOption) (*TriggerScheduleResponse, error)
-	// BackfillSchedule runs a schedule for times that have passed, one after the other.
-	BackfillSchedule(ctx context.Context, in *BackfillScheduleRequest, opts ...grpc.CallOption) (*BackfillScheduleResponse, error)
-	// DeleteSchedule deletes a schedule. What it has started runs on.
-	DeleteSchedule(ctx context.Context, in *DeleteScheduleRequest, opts ...grpc.CallOption) (*DeleteScheduleResponse, error)
 }
 
 type scheduleServiceClient struct {
@@ -79,36 +53,6 @@ func (c *scheduleServiceClient) CreateSchedule(ctx context.Context, in *CreateSc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateScheduleResponse)
 	err := c.cc.Invoke(ctx, ScheduleService_CreateSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) ReplaceSchedule(ctx context.Context, in *ReplaceScheduleRequest, opts ...grpc.CallOption) (*ReplaceScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReplaceScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_ReplaceSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) DeclareSchedule(ctx context.Context, in *DeclareScheduleRequest, opts ...grpc.CallOption) (*DeclareScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeclareScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_DeclareSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) ResetSchedule(ctx context.Context, in *ResetScheduleRequest, opts ...grpc.CallOption) (*ResetScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ResetScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_ResetSchedule_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -135,87 +79,19 @@ func (c *scheduleServiceClient) ListSchedules(ctx context.Context, in *ListSched
 	return out, nil
 }
 
-func (c *scheduleServiceClient) PauseSchedule(ctx context.Context, in *PauseScheduleRequest, opts ...grpc.CallOption) (*PauseScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(PauseScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_PauseSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) ResumeSchedule(ctx context.Context, in *ResumeScheduleRequest, opts ...grpc.CallOption) (*ResumeScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ResumeScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_ResumeSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) TriggerSchedule(ctx context.Context, in *TriggerScheduleRequest, opts ...grpc.CallOption) (*TriggerScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(TriggerScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_TriggerSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) BackfillSchedule(ctx context.Context, in *BackfillScheduleRequest, opts ...grpc.CallOption) (*BackfillScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(BackfillScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_BackfillSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *scheduleServiceClient) DeleteSchedule(ctx context.Context, in *DeleteScheduleRequest, opts ...grpc.CallOption) (*DeleteScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteScheduleResponse)
-	err := c.cc.Invoke(ctx, ScheduleService_DeleteSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // ScheduleServiceServer is the server API for ScheduleService service.
 // All implementations must embed UnimplementedScheduleServiceServer
 // for forward compatibility.
 //
-// ScheduleService manages the schedules of a task hub. The metadata is that of TaskHubSidecarService. A
-// call that changes a schedule returns when that is committed.
+// ScheduleService has what a worker and preflight of release 0.6 call, and what a node of that release answers.
+// The metadata is that of TaskHubSidecarService.
 type ScheduleServiceServer interface {
 	// CreateSchedule creates a schedule. If one has the name, it fails with ALREADY_EXISTS.
 	CreateSchedule(context.Context, *CreateScheduleRequest) (*CreateScheduleResponse, error)
-	// ReplaceSchedule gives a schedule new settings, which apply to later times. It keeps its runs, and stays
-	// paused if it is paused. If there is no schedule with the name, it creates one.
-	ReplaceSchedule(context.Context, *ReplaceScheduleRequest) (*ReplaceScheduleResponse, error)
-	// DeclareSchedule is for a program that has the schedule in its code. It creates the schedule, or gives it the
-	// settings of the newest release that runs. It ignores a canary, and does not undo ReplaceSchedule.
-	DeclareSchedule(context.Context, *DeclareScheduleRequest) (*DeclareScheduleResponse, error)
-	// ResetSchedule lets the next declaration undo ReplaceSchedule.
-	ResetSchedule(context.Context, *ResetScheduleRequest) (*ResetScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times and last runs.
 	GetSchedule(context.Context, *GetScheduleRequest) (*Schedule, error)
 	// ListSchedules returns a page of the schedules of the task hub.
 	ListSchedules(context.Context, *ListSchedulesRequest) (*ListSchedulesResponse, error)
-	// PauseSchedule stops a schedule until somebody resumes it. What it has started runs on.
-	PauseSchedule(context.Context, *PauseScheduleRequest) (*PauseScheduleResponse, error)
-	// ResumeSchedule lets a paused schedule go on. Times that passed during the pause are missed times.
-	ResumeSchedule(context.Context, *ResumeScheduleRequest) (*ResumeScheduleResponse, error)
-	// TriggerSchedule runs a schedule now, unless it must not overlap the run before.
-	TriggerSchedule(context.Context, *TriggerScheduleRequest) (*TriggerScheduleResponse, error)
-	// BackfillSchedule runs a schedule for times that have passed, one after the other.
-	BackfillSchedule(context.Context, *BackfillScheduleRequest) (*BackfillScheduleResponse, error)
-	// DeleteSchedule deletes a schedule. What it has started runs on.
-	DeleteSchedule(context.Context, *DeleteScheduleRequest) (*DeleteScheduleResponse, error)
 	mustEmbedUnimplementedScheduleServiceServer()
 }
 
@@ -229,35 +105,11 @@ type UnimplementedScheduleServiceServer struct{}
 func (UnimplementedScheduleServiceServer) CreateSchedule(context.Context, *CreateScheduleRequest) (*CreateScheduleResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateSchedule not implemented")
 }
-func (UnimplementedScheduleServiceServer) ReplaceSchedule(context.Context, *ReplaceScheduleRequest) (*ReplaceScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReplaceSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) DeclareSchedule(context.Context, *DeclareScheduleRequest) (*DeclareScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeclareSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) ResetSchedule(context.Context, *ResetScheduleRequest) (*ResetScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ResetSchedule not implemented")
-}
 func (UnimplementedScheduleServiceServer) GetSchedule(context.Context, *GetScheduleRequest) (*Schedule, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetSchedule not implemented")
 }
 func (UnimplementedScheduleServiceServer) ListSchedules(context.Context, *ListSchedulesRequest) (*ListSchedulesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSchedules not implemented")
-}
-func (UnimplementedScheduleServiceServer) PauseSchedule(context.Context, *PauseScheduleRequest) (*PauseScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method PauseSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) ResumeSchedule(context.Context, *ResumeScheduleRequest) (*ResumeScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ResumeSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) TriggerSchedule(context.Context, *TriggerScheduleRequest) (*TriggerScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method TriggerSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) BackfillSchedule(context.Context, *BackfillScheduleRequest) (*BackfillScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method BackfillSchedule not implemented")
-}
-func (UnimplementedScheduleServiceServer) DeleteSchedule(context.Context, *DeleteScheduleRequest) (*DeleteScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteSchedule not implemented")
 }
 func (UnimplementedScheduleServiceServer) mustEmbedUnimplementedScheduleServiceServer() {}
 func (UnimplementedScheduleServiceServer) testEmbeddedByValue()                         {}
@@ -298,60 +150,6 @@ func _ScheduleService_CreateSchedule_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
-func _ScheduleService_ReplaceSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReplaceScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).ReplaceSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_ReplaceSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).ReplaceSchedule(ctx, req.(*ReplaceScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_DeclareSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeclareScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).DeclareSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_DeclareSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).DeclareSchedule(ctx, req.(*DeclareScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_ResetSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ResetScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).ResetSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_ResetSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).ResetSchedule(ctx, req.(*ResetScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _ScheduleService_GetSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetScheduleRequest)
 	if err := dec(in); err != nil {
@@ -388,96 +186,6 @@ func _ScheduleService_ListSchedules_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
-func _ScheduleService_PauseSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(PauseScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).PauseSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_PauseSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).PauseSchedule(ctx, req.(*PauseScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_ResumeSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ResumeScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).ResumeSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_ResumeSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).ResumeSchedule(ctx, req.(*ResumeScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_TriggerSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(TriggerScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).TriggerSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_TriggerSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).TriggerSchedule(ctx, req.(*TriggerScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_BackfillSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(BackfillScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).BackfillSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_BackfillSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).BackfillSchedule(ctx, req.(*BackfillScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _ScheduleService_DeleteSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ScheduleServiceServer).DeleteSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ScheduleService_DeleteSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ScheduleServiceServer).DeleteSchedule(ctx, req.(*DeleteScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // ScheduleService_ServiceDesc is the grpc.ServiceDesc for ScheduleService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -490,44 +198,12 @@ var ScheduleService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ScheduleService_CreateSchedule_Handler,
 		},
 		{
-			MethodName: "ReplaceSchedule",
-			Handler:    _ScheduleService_ReplaceSchedule_Handler,
-		},
-		{
-			MethodName: "DeclareSchedule",
-			Handler:    _ScheduleService_DeclareSchedule_Handler,
-		},
-		{
-			MethodName: "ResetSchedule",
-			Handler:    _ScheduleService_ResetSchedule_Handler,
-		},
-		{
 			MethodName: "GetSchedule",
 			Handler:    _ScheduleService_GetSchedule_Handler,
 		},
 		{
 			MethodName: "ListSchedules",
 			Handler:    _ScheduleService_ListSchedules_Handler,
-		},
-		{
-			MethodName: "PauseSchedule",
-			Handler:    _ScheduleService_PauseSchedule_Handler,
-		},
-		{
-			MethodName: "ResumeSchedule",
-			Handler:    _ScheduleService_ResumeSchedule_Handler,
-		},
-		{
-			MethodName: "TriggerSchedule",
-			Handler:    _ScheduleService_TriggerSchedule_Handler,
-		},
-		{
-			MethodName: "BackfillSchedule",
-			Handler:    _ScheduleService_BackfillSchedule_Handler,
-		},
-		{
-			MethodName: "DeleteSchedule",
-			Handler:    _ScheduleService_DeleteSchedule_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

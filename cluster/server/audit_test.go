@@ -5,7 +5,6 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -19,7 +18,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -51,11 +52,10 @@ func TestAudit(t *testing.T) {
 			return leader.Instance{}, ctx.Err()
 		},
 		status:   func(leader.StatusRequest) (leader.Instance, error) { return leader.Instance{}, leader.ErrNotFound },
-		remove:   func(string, bool) error { return errors.New("broken") },
 		complete: func(leader.CompleteRequest) error { return nil },
 		others:   others{idle{}},
 	}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)})
-	hub, nodes := durabletask.NewTaskHubSidecarServiceClient(conn), reprisev1.NewRepriseServiceClient(conn)
+	hub := durabletask.NewTaskHubSidecarServiceClient(conn)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "taskhub", "orders")
 	made, err := hub.StartInstance(ctx, &durabletask.CreateInstanceRequest{Name: "o"})
 	if err != nil {
@@ -72,12 +72,10 @@ func TestAudit(t *testing.T) {
 			return err
 		},
 		func() error {
-			_, err := nodes.RemoveNode(ctx, &reprisev1.RemoveNodeRequest{Name: "n2"})
-			return err
+			return conn.Invoke(ctx, api.RemoveNode.GRPCMethod(), wrapperspb.Bytes([]byte(`{"node":"n2"}`)), new(wrapperspb.BytesValue))
 		},
 		func() error {
-			_, err := reprisev1.NewDrainServiceClient(conn).DrainNode(ctx, &reprisev1.DrainNodeRequest{Node: "n2", Undo: true})
-			return err
+			return conn.Invoke(ctx, api.DeleteTaskHub.GRPCMethod(), wrapperspb.Bytes([]byte(`{"taskHub":"old"}`)), new(wrapperspb.BytesValue))
 		},
 		func() error {
 			_, err := reprisev1.NewActivityServiceClient(conn).CompleteActivity(ctx, &reprisev1.CompleteActivityRequest{Token: token})
@@ -91,7 +89,7 @@ func TestAudit(t *testing.T) {
 		_ = call() // the records say how it ended
 	}
 	want := []string{
-		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 internal", "DrainNode  n2 (undo) internal",
+		"StartInstance orders " + made.GetInstanceId() + " ok", "StartInstance orders taken exists", "RemoveNode  n2 invalid", "DeleteTaskHub old  invalid",
 		"CompleteActivity bills b ok", "ExecuteInstance default e began", "ExecuteInstance default e canceled",
 	}
 	var got []string

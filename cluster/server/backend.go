@@ -9,11 +9,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/timeline"
 	"github.com/reprise-run/reprise/why"
 )
@@ -109,7 +107,7 @@ type Backend interface {
 	DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error)
 	PreviewFork(ctx context.Context, req cluster.ForkRequest) (history.Preview, error)
 
-	// Jobs, schedules, queues and limiters.
+	// Jobs.
 
 	// StartJob starts a job, and returns how many orchestrations match now.
 	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
@@ -119,33 +117,11 @@ type Backend interface {
 	Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []jobs.View, next string, err error)
 	// CancelJob ends a job.
 	CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error
-	// ChangeSchedule returns when the command is done, and committed.
-	ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error)
-	// Schedule describes a schedule.
-	Schedule(ctx context.Context, hub history.TaskHub, name string) (schedule.View, error)
-	// Schedules returns a page of the schedules of a task hub.
-	Schedules(ctx context.Context, hub history.TaskHub, cursor string, limit int) (all []schedule.View, next string, err error)
-	Queues(context.Context, history.TaskHub) ([]history.QueueState, error)
-	Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error)
-	DeclareQueue(context.Context, history.TaskHub, history.QueueDeclaration, leader.RequestIdentity) (follows bool, _ error)
-	ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error)
 
-	// Task hubs and their releases.
+	// Task hubs.
 
-	// TaskHub returns a task hub.
-	TaskHub(ctx context.Context, name history.TaskHub) (cluster.TaskHub, error)
-	// TaskHubs returns all task hubs. The first one stands for all without settings of their own.
-	TaskHubs(ctx context.Context) ([]cluster.TaskHub, error)
-	// SetTaskHub replaces the settings of a task hub, or only the given fields of them.
-	SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error
-	// DeleteTaskHub begins to delete everything in a task hub.
-	DeleteTaskHub(ctx context.Context, name history.TaskHub) error
 	// EmptyTaskHub returns when everything in a task hub is deleted. Its settings stay.
 	EmptyTaskHub(ctx context.Context, name history.TaskHub) error
-	Releases(ctx context.Context, hub history.TaskHub) (history.Releases, error)
-	SetCanary(ctx context.Context, hub history.TaskHub, c history.Canary) error
-	WithdrawRelease(ctx context.Context, hub history.TaskHub, release string, undo bool) error
-	MoveRuns(ctx context.Context, hub history.TaskHub, release string) error
 
 	// Workers.
 
@@ -161,31 +137,8 @@ type Backend interface {
 
 	// The cluster.
 
-	CreateCluster(ctx context.Context, nodes int) (cluster.Creation, error)
 	// Describe returns what the node knows about the cluster.
 	Describe(ctx context.Context) (cluster.Description, error)
-	// SafeToStop returns what the cluster would lose if a node stopped now.
-	SafeToStop(ctx context.Context, node string) (cluster.StopCost, error)
-	// RemoveNode removes a node from the cluster for good.
-	RemoveNode(ctx context.Context, name string, force bool) error
-	// UpgradeCluster raises the format level to the newest that all nodes know. It returns the
-	// level of the cluster.
-	UpgradeCluster(ctx context.Context) (int, error)
-	SafeToStopNodes(ctx context.Context, nodes ...string) (cluster.StopCost, error)
-	SafeToStopZone(ctx context.Context, zone string) (cluster.StopCost, error)
-	// DrainNode and UndoDrain return the version of a layout that has the change.
-	DrainNode(ctx context.Context, name string) (uint64, error)
-	UndoDrain(ctx context.Context, name string) (uint64, error)
-	ReplaceReplicas(ctx context.Context, name string) error
-	// CompactNode removes from the disk of a node what was deleted before the call.
-	CompactNode(ctx context.Context, name string) (cluster.Compacted, error)
-	RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error)
-	RevokeCertificate(ctx context.Context, t certs.Target, undo bool) (untold []string, err error)
-	Revocations(ctx context.Context) (certs.Revoked, error)
-	BeginFreeze(ctx context.Context) (version uint64, err error)
-	FreezeWaitsFor(ctx context.Context, version uint64) ([]string, error)
-	ThawCluster(ctx context.Context) error
-	ResumeCluster(ctx context.Context) error
 	// BeginBackup makes all partitions take part in a new cut.
 	BeginBackup(ctx context.Context) (cluster.Cut, error)
 	// ReadBackup returns a page of a partition as of a cut.

@@ -12,10 +12,8 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/schedule"
 	"github.com/reprise-run/reprise/timeline"
 	"github.com/reprise-run/reprise/why"
 )
@@ -96,42 +94,7 @@ func (idle) Jobs(context.Context, history.TaskHub, string) ([]jobs.View, string,
 func (idle) CancelJob(context.Context, history.TaskHub, history.InstanceID, leader.RequestIdentity) error {
 	return errIdle
 }
-func (idle) ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error) {
-	return schedule.Answer{}, errIdle
-}
-func (idle) Schedule(context.Context, history.TaskHub, string) (schedule.View, error) {
-	return schedule.View{}, errIdle
-}
-func (idle) Schedules(context.Context, history.TaskHub, string, int) ([]schedule.View, string, error) {
-	return nil, "", errIdle
-}
-func (idle) Queues(context.Context, history.TaskHub) ([]history.QueueState, error) {
-	return nil, errIdle
-}
-func (idle) Queue(context.Context, history.TaskHub, history.QueueQuery) (history.QueueDetail, error) {
-	return history.QueueDetail{}, errIdle
-}
-func (idle) DeclareQueue(context.Context, history.TaskHub, history.QueueDeclaration, leader.RequestIdentity) (bool, error) {
-	return false, errIdle
-}
-func (idle) ChangeQueue(context.Context, history.TaskHub, history.QueueChange, leader.RequestIdentity) (history.QueueState, error) {
-	return history.QueueState{}, errIdle
-}
-func (idle) TaskHub(context.Context, history.TaskHub) (cluster.TaskHub, error) {
-	return cluster.TaskHub{}, errIdle
-}
-func (idle) TaskHubs(context.Context) ([]cluster.TaskHub, error) { return nil, errIdle }
-func (idle) SetTaskHub(context.Context, history.TaskHub, *history.HubSettings, ...history.HubField) error {
-	return errIdle
-}
-func (idle) DeleteTaskHub(context.Context, history.TaskHub) error { return errIdle }
-func (idle) EmptyTaskHub(context.Context, history.TaskHub) error  { return errIdle }
-func (idle) Releases(context.Context, history.TaskHub) (history.Releases, error) {
-	return history.Releases{}, errIdle
-}
-func (idle) SetCanary(context.Context, history.TaskHub, history.Canary) error     { return errIdle }
-func (idle) WithdrawRelease(context.Context, history.TaskHub, string, bool) error { return errIdle }
-func (idle) MoveRuns(context.Context, history.TaskHub, string) error              { return errIdle }
+func (idle) EmptyTaskHub(context.Context, history.TaskHub) error { return errIdle }
 func (idle) ConnectWorker(context.Context, workers.Hello, func(*durabletask.WorkItem) error) error {
 	return errIdle
 }
@@ -140,33 +103,7 @@ func (idle) StreamWorkItemHistory(context.Context, workers.Caller, history.Insta
 	return errIdle
 }
 func (idle) ConnectGoWorker(context.Context, workers.Caller, workerconn.Stream) error { return errIdle }
-func (idle) CreateCluster(context.Context, int) (cluster.Creation, error) {
-	return cluster.Creation{}, errIdle
-}
-func (idle) SafeToStopNodes(context.Context, ...string) (cluster.StopCost, error) {
-	return cluster.StopCost{}, errIdle
-}
-func (idle) SafeToStopZone(context.Context, string) (cluster.StopCost, error) {
-	return cluster.StopCost{}, errIdle
-}
-func (idle) DrainNode(context.Context, string) (uint64, error) { return 0, errIdle }
-func (idle) UndoDrain(context.Context, string) (uint64, error) { return 0, errIdle }
-func (idle) ReplaceReplicas(context.Context, string) error     { return errIdle }
-func (idle) CompactNode(context.Context, string) (cluster.Compacted, error) {
-	return cluster.Compacted{}, errIdle
-}
-func (idle) RevokeNode(context.Context, string, bool) ([]string, bool, error) {
-	return nil, false, errIdle
-}
-func (idle) RevokeCertificate(context.Context, certs.Target, bool) ([]string, error) {
-	return nil, errIdle
-}
-func (idle) Revocations(context.Context) (certs.Revoked, error)       { return certs.Revoked{}, errIdle }
-func (idle) BeginFreeze(context.Context) (uint64, error)              { return 0, errIdle }
-func (idle) FreezeWaitsFor(context.Context, uint64) ([]string, error) { return nil, errIdle }
-func (idle) ThawCluster(context.Context) error                        { return errIdle }
-func (idle) ResumeCluster(context.Context) error                      { return errIdle }
-func (idle) BeginBackup(context.Context) (cluster.Cut, error)         { return cluster.Cut{}, errIdle }
+func (idle) BeginBackup(context.Context) (cluster.Cut, error)                         { return cluster.Cut{}, errIdle }
 func (idle) ReadBackup(context.Context, cluster.BackupRead) (cluster.BackupPage, error) {
 	return cluster.BackupPage{}, errIdle
 }

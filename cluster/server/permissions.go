@@ -132,39 +132,17 @@ var permissions = withOperations(func(op *api.Operation) api.Need { return op.Ne
 	reprisev1.RepriseService_DescribeCluster_FullMethodName:   readsNodes,
 	reprisev1.NewsService_WatchChanges_FullMethodName:         readsNodes,
 	reprisev1.RepriseService_SafeToStop_FullMethodName:        readsNodes,
-	reprisev1.RepriseService_RemoveNode_FullMethodName:        adminOfAll,
-	reprisev1.ReplaceService_ReplaceReplicas_FullMethodName:   adminOfAll,
-	reprisev1.DrainService_DrainNode_FullMethodName:           adminOfAll,
 	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    adminOfAll,
 
-	reprisev1.TaskHubService_GetTaskHub_FullMethodName:      reader,
-	reprisev1.TaskHubService_ListTaskHubs_FullMethodName:    readerOfAll,
-	reprisev1.TaskHubService_ListReleases_FullMethodName:    reader,
-	reprisev1.TaskHubService_WithdrawRelease_FullMethodName: operator,
-	reprisev1.TaskHubService_SetCanary_FullMethodName:       operator,
-	reprisev1.TaskHubService_SetTaskHub_FullMethodName:      adminOfAll,
-	reprisev1.TaskHubService_DeleteTaskHub_FullMethodName:   adminOfAll,
-	reprisev1.CompactService_CompactNode_FullMethodName:     adminOfAll,
-	reprisev1.JobService_StartJob_FullMethodName:            operator, // see callOf
-	reprisev1.JobService_GetJob_FullMethodName:              reader,
-	reprisev1.JobService_ListJobs_FullMethodName:            reader,
-	reprisev1.JobService_CancelJob_FullMethodName:           operator,
+	reprisev1.JobService_StartJob_FullMethodName:  operator, // see callOf
+	reprisev1.JobService_GetJob_FullMethodName:    reader,
+	reprisev1.JobService_ListJobs_FullMethodName:  reader,
+	reprisev1.JobService_CancelJob_FullMethodName: operator,
 
-	reprisev1.ScheduleService_CreateSchedule_FullMethodName:   operator,
-	reprisev1.ScheduleService_ReplaceSchedule_FullMethodName:  operator,
-	reprisev1.ScheduleService_DeclareSchedule_FullMethodName:  operator,
-	reprisev1.ScheduleService_ResetSchedule_FullMethodName:    operator,
-	reprisev1.ScheduleService_GetSchedule_FullMethodName:      reader,
-	reprisev1.ScheduleService_ListSchedules_FullMethodName:    reader,
-	reprisev1.ScheduleService_PauseSchedule_FullMethodName:    operator,
-	reprisev1.ScheduleService_ResumeSchedule_FullMethodName:   operator,
-	reprisev1.ScheduleService_TriggerSchedule_FullMethodName:  operator,
-	reprisev1.ScheduleService_BackfillSchedule_FullMethodName: operator, // see callOf
-	reprisev1.ScheduleService_DeleteSchedule_FullMethodName:   operator,
+	reprisev1.ScheduleService_CreateSchedule_FullMethodName: operator,
+	reprisev1.ScheduleService_GetSchedule_FullMethodName:    reader,
+	reprisev1.ScheduleService_ListSchedules_FullMethodName:  reader,
 
-	reprisev1.QueueService_ListQueues_FullMethodName:   reader,
-	reprisev1.QueueService_GetQueue_FullMethodName:     reader,
-	reprisev1.QueueService_ChangeQueue_FullMethodName:  operator,
 	reprisev1.QueueService_DeclareQueue_FullMethodName: worker, // its code can do the same by starting a child
 
 	reprisev1.StreamService_ReadStream_FullMethodName:  reader,
@@ -176,16 +154,6 @@ var permissions = withOperations(func(op *api.Operation) api.Need { return op.Ne
 
 	reprisev1.MessageService_SendMessage_FullMethodName: operator,
 	reprisev1.MessageService_SendUpdate_FullMethodName:  operator,
-
-	reprisev1.RevocationService_RevokeNode_FullMethodName:        adminOfAll,
-	reprisev1.RevocationService_RevokeCertificate_FullMethodName: adminOfAll,
-	reprisev1.RevocationService_ListRevocations_FullMethodName:   readerOfAll,
-
-	reprisev1.ResumeService_ResumeCluster_FullMethodName: adminOfAll,
-
-	reprisev1.FreezeService_FreezeCluster_FullMethodName:  adminOfAll,
-	reprisev1.FreezeService_DescribeFreeze_FullMethodName: readerOfAll,
-	reprisev1.FreezeService_ThawCluster_FullMethodName:    adminOfAll,
 
 	reprisev1.BackupService_BeginBackup_FullMethodName: backsUp,
 	reprisev1.BackupService_ReadBackup_FullMethodName:  readsBackup,
@@ -206,12 +174,6 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	}
 	if job, ok := req.(*reprisev1.StartJobRequest); ok && actions.Of(job.GetChange().GetAction()).Admin {
 		need = admin
-	}
-	if backfill, ok := req.(*reprisev1.BackfillScheduleRequest); ok && backfill.GetCount() {
-		need = reader // it changes nothing
-	}
-	if queue, ok := req.(*reprisev1.DeclareQueueRequest); ok && queue.GetAgain() {
-		need = answers
 	}
 	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
 		need = answers
@@ -269,13 +231,8 @@ func (s *Server) credentialsOf(ctx context.Context) access.Credentials {
 
 // changedHub returns the task hub whose settings a call changes, for the audit log.
 func changedHub(req any) string {
-	switch m := req.(type) {
-	case *operationRequest:
-		return api.SubjectOf(m.value).TaskHub
-	case *reprisev1.SetTaskHubRequest:
-		return m.GetName()
-	case *reprisev1.DeleteTaskHubRequest:
-		return m.GetName()
+	if r, ok := req.(*operationRequest); ok {
+		return api.SubjectOf(r.value).TaskHub
 	}
 	return ""
 }
@@ -287,36 +244,11 @@ func subjectOf(req, answer any) (about access.Subject) {
 		a, _ := answer.(operationAnswer)
 		return api.Audited(r.value, a.value)
 	}
-	if name := scheduleOf(req); name != "" {
-		return access.Subject{Schedule: name}
-	}
 	switch m := req.(type) {
-	case *reprisev1.ChangeQueueRequest:
-		return subjectOfQueue(wire.QueueChange(m))
 	case *reprisev1.DeclareQueueRequest:
-		return subjectOfQueue(declaration(m))
-	case *reprisev1.SetCanaryRequest:
-		if c := m.GetCanary(); c != nil {
-			return access.Subject{Change: fmt.Sprintf("percent=%v auto-stop=%t release=%q", c.GetPercent(), c.GetAutoStop(), c.GetRelease())}
-		}
-		return access.Subject{Change: "end"}
-	case *reprisev1.WithdrawReleaseRequest:
-		return access.Subject{Change: fmt.Sprintf("undo=%t move=%t release=%q", m.GetUndo(), m.GetMove(), history.ReleaseName(m.GetRelease()))}
-	case *reprisev1.RemoveNodeRequest:
-		return access.Subject{Node: m.GetName()}
-	case *reprisev1.RevokeNodeRequest:
-		return access.Subject{Node: m.GetName()}
-	case *reprisev1.RevokeCertificateRequest:
-		return access.Subject{Node: m.GetNode(), Change: fmt.Sprintf("key=%s undo=%t subject=%q", m.GetKey(), m.GetUndo(), m.GetSubject())}
-	case *reprisev1.CompactNodeRequest:
-		return access.Subject{Node: m.GetNode()}
-	case *reprisev1.ReplaceReplicasRequest:
-		return access.Subject{Node: m.GetNode()}
-	case *reprisev1.DrainNodeRequest:
-		if m.GetUndo() {
-			return access.Subject{Node: m.GetNode() + " (undo)"}
-		}
-		return access.Subject{Node: m.GetNode()}
+		return api.Audited(queueDeclaration06(m), nil)
+	case *reprisev1.CreateScheduleRequest:
+		return api.Subject{Schedule: m.GetSpec().GetName()}
 	case *reprisev1.CancelJobRequest:
 		return access.Subject{Job: m.GetJobId()}
 	case *reprisev1.StartJobRequest:

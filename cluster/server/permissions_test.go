@@ -120,18 +120,13 @@ const mayCall = `
 /reprise.v1.OverviewService/GetCodeInUse         read operate administer root node
 /reprise.v1.OverviewService/GetOverview          read operate administer root node
 /reprise.v1.OverviewService/ListWorkers          read operate administer root node
-/reprise.v1.CompactService/CompactNode           root node
 /reprise.v1.CreateService/CreateCluster          root node
-/reprise.v1.DrainService/DrainNode               root node
 /reprise.v1.TimelineService/GetTimeline          read operate administer root node
 /reprise.v1.TimelineService/GetHistoryLines      read operate administer root node
 /reprise.v1.EntityService/CallEntity             operate administer root node
 /reprise.v1.EntityService/DismissFailedSignals   operate administer root node
 /reprise.v1.EntityService/ListFailedSignals      read operate administer root node
 /reprise.v1.ForkService/ForkInstance             operate administer root node
-/reprise.v1.FreezeService/DescribeFreeze         root node
-/reprise.v1.FreezeService/FreezeCluster          root node
-/reprise.v1.FreezeService/ThawCluster            root node
 /reprise.v1.JobService/CancelJob                 operate administer root node
 /reprise.v1.JobService/GetJob                    read operate administer root node
 /reprise.v1.JobService/ListJobs                  read operate administer root node
@@ -149,10 +144,7 @@ const mayCall = `
 /reprise.v1.PreviewService/PreviewChange         read operate administer root node
 /reprise.v1.PreviewService/PreviewFork           read operate administer root node
 /reprise.v1.PreviewService/PreviewRetry          read operate administer root node
-/reprise.v1.QueueService/ChangeQueue             operate administer root node
 /reprise.v1.QueueService/DeclareQueue            work operate administer root node
-/reprise.v1.QueueService/GetQueue                read operate administer root node
-/reprise.v1.QueueService/ListQueues              read operate administer root node
 /reprise.v1.QueuedStartService/ExecuteQueued     operate administer root node
 /reprise.v1.QueuedStartService/StartQueued       operate administer root node
 /reprise.v1.Operations/Start                 operate administer root node
@@ -176,7 +168,6 @@ const mayCall = `
 /reprise.v1.ReceiptService/StartWithReceipt      operate administer root node
 /reprise.v1.RepairService/ResolveActivity        operate administer root node
 /reprise.v1.RepairService/RetryActivity          operate administer root node
-/reprise.v1.ReplaceService/ReplaceReplicas       root node
 /reprise.v1.RepriseService/DescribeCluster       read operate administer elsewhere root node
 /reprise.v1.Operations/ListQueues                read operate administer root node
 /reprise.v1.Operations/GetQueue                  read operate administer root node
@@ -222,35 +213,15 @@ const mayCall = `
 /reprise.v1.Operations/ListRevocations           root node
 /reprise.v1.RepriseService/GetInstanceDetail     read operate administer root node
 /reprise.v1.RepriseService/GetRoutes             read work operate administer elsewhere backup metrics root node
-/reprise.v1.RepriseService/RemoveNode            root node
 /reprise.v1.RepriseService/UpgradeCluster        root node
 /reprise.v1.RepriseService/SafeToStop            read operate administer elsewhere root node
 /reprise.v1.RepriseService/StreamHistory         read operate administer root node
-/reprise.v1.ResumeService/ResumeCluster          root node
-/reprise.v1.RevocationService/ListRevocations    root node
-/reprise.v1.RevocationService/RevokeCertificate  root node
-/reprise.v1.RevocationService/RevokeNode         root node
-/reprise.v1.ScheduleService/BackfillSchedule     operate administer root node
 /reprise.v1.ScheduleService/CreateSchedule       operate administer root node
-/reprise.v1.ScheduleService/DeclareSchedule      operate administer root node
-/reprise.v1.ScheduleService/DeleteSchedule       operate administer root node
 /reprise.v1.ScheduleService/GetSchedule          read operate administer root node
 /reprise.v1.ScheduleService/ListSchedules        read operate administer root node
-/reprise.v1.ScheduleService/PauseSchedule        operate administer root node
-/reprise.v1.ScheduleService/ReplaceSchedule      operate administer root node
-/reprise.v1.ScheduleService/ResetSchedule        operate administer root node
-/reprise.v1.ScheduleService/ResumeSchedule       operate administer root node
-/reprise.v1.ScheduleService/TriggerSchedule      operate administer root node
 /reprise.v1.SignInService/ListIssuers            everybody
 /reprise.v1.StreamService/ListStreams            read operate administer root node
 /reprise.v1.StreamService/ReadStream             read operate administer root node
-/reprise.v1.TaskHubService/DeleteTaskHub         root node
-/reprise.v1.TaskHubService/GetTaskHub            read operate administer root node
-/reprise.v1.TaskHubService/ListReleases          read operate administer root node
-/reprise.v1.TaskHubService/ListTaskHubs          root node
-/reprise.v1.TaskHubService/SetCanary             operate administer root node
-/reprise.v1.TaskHubService/SetTaskHub            root node
-/reprise.v1.TaskHubService/WithdrawRelease       operate administer root node
 `
 
 // Each method with each kind of credential: missing, wrong, of somebody else, expired, insufficient
@@ -268,7 +239,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	stale := func() error { return leader.ErrStale }
 	s, dial := secured(t, ours, control, &fake{
 		complete: func(leader.CompleteRequest) error { return stale() }, beat: func(leader.HeartbeatRequest) error { return stale() },
-		describe: func() (cluster.Description, error) { return cluster.Description{}, nil }, remove: func(string, bool) error { return nil },
+		describe:   func() (cluster.Description, error) { return cluster.Description{}, nil },
 		entityFake: entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
 		others:     others{idle{}},
 	})

@@ -28,17 +28,6 @@ func (s *repriseService) DescribeCluster(ctx context.Context, _ *reprisev1.Descr
 	return wire.FromCluster(d), nil
 }
 
-// RemoveNode removes a node from the cluster.
-func (s *repriseService) RemoveNode(ctx context.Context, m *reprisev1.RemoveNodeRequest) (*reprisev1.RemoveNodeResponse, error) {
-	return &reprisev1.RemoveNodeResponse{}, s.backend.RemoveNode(ctx, m.GetName(), m.GetForce())
-}
-
-// UpgradeCluster raises the format level of the cluster.
-func (s *repriseService) UpgradeCluster(ctx context.Context, _ *reprisev1.UpgradeClusterRequest) (*reprisev1.UpgradeClusterResponse, error) {
-	level, err := s.backend.UpgradeCluster(ctx)
-	return &reprisev1.UpgradeClusterResponse{FormatLevel: int32(level)}, err
-}
-
 // GetRoutes returns the addresses of the leaders.
 func (s *repriseService) GetRoutes(ctx context.Context, _ *reprisev1.GetRoutesRequest) (*reprisev1.GetRoutesResponse, error) {
 	d, err := s.backend.Describe(ctx)

@@ -12,14 +12,13 @@ func New(node *cluster.Node, c Config) *Server {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
 	c.NoKeepalive = c.NoKeepalive || node.Dev()
-	return NewFor(rooms{node, node.Runs(), node.Flow(), node.Repairs(), node.Hubs(), node.Admin(), node.Backups(), node.Diagnosis(), node.Hosts()}, c)
+	return NewFor(rooms{node, node.Runs(), node.Repairs(), node.Hubs(), node.Admin(), node.Backups(), node.Diagnosis(), node.Hosts()}, c)
 }
 
 // rooms is the [Backend] of a node: each call goes to the room that has it.
 type rooms struct {
 	node *cluster.Node
 	*cluster.Runs
-	*cluster.Flow
 	*cluster.Repairs
 	*cluster.Hubs
 	*cluster.Admin

@@ -52,7 +52,6 @@ type fake struct {
 	wait      func(context.Context, leader.WaitRequest) (leader.Instance, error)
 	history   func(leader.HistoryRequest) (leader.HistoryPage, error)
 	describe  func() (cluster.Description, error)
-	remove    func(name string, force bool) error
 	entityFake
 	listFake
 	newsFake
@@ -85,14 +84,7 @@ func (f *fake) Wait(ctx context.Context, r leader.WaitRequest) (leader.Instance,
 func (f *fake) History(_ context.Context, r leader.HistoryRequest) (leader.HistoryPage, error) {
 	return f.history(r)
 }
-func (f *fake) RemoveNode(_ context.Context, name string, force bool) error {
-	return f.remove(name, force)
-}
-func (f *fake) UpgradeCluster(context.Context) (int, error)           { return 0, nil }
 func (f *fake) Describe(context.Context) (cluster.Description, error) { return f.describe() }
-func (f *fake) SafeToStop(context.Context, string) (cluster.StopCost, error) {
-	return cluster.StopCost{}, nil
-}
 
 // dial serves the backend in memory and returns the server and a connection.
 func dial(t *testing.T, b Backend) (*Server, *grpc.ClientConn) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 )
@@ -17,18 +18,22 @@ import (
 // drainBackend has a node for each way in which a drain goes on.
 type drainBackend struct{ *backend }
 
-func (b *drainBackend) DrainNode(ctx context.Context, name string) (uint64, error) {
-	if name == "last" {
-		return 0, fmt.Errorf("%w: last is the last node that takes work", cluster.ErrDrainRefused)
+func (b *drainBackend) Operations() api.Handlers {
+	h := bindDescription(api.Handlers{}, b.Describe)
+	mark := func(r api.NodeName) (api.LayoutVersion, error) {
+		if r.Node == "n9" {
+			return api.LayoutVersion{}, fmt.Errorf("%w: %q", cluster.ErrNoNode, r.Node)
+		}
+		return api.LayoutVersion{Layout: 2}, nil
 	}
-	return b.UndoDrain(ctx, name)
-}
-
-func (b *drainBackend) UndoDrain(_ context.Context, name string) (uint64, error) {
-	if name == "n9" {
-		return 0, fmt.Errorf("%w: %q", cluster.ErrNoNode, name)
-	}
-	return 2, nil
+	answers(h, api.UndoDrain, mark)
+	answers(h, api.DrainNode, func(r api.NodeName) (api.LayoutVersion, error) {
+		if r.Node == "last" {
+			return api.LayoutVersion{}, fmt.Errorf("%w: last is the last node that takes work", cluster.ErrDrainRefused)
+		}
+		return mark(r)
+	})
+	return h
 }
 
 func (b *drainBackend) Describe(context.Context) (cluster.Description, error) {

@@ -126,7 +126,7 @@ func (b oneProvider) Operations() api.Handlers {
 	rates := history.Rates{Calls: history.Quota{Amount: 20, Window: time.Second}}
 	hold := &history.Hold{Until: time.Date(2026, 12, 24, 14, 32, 10, 0, time.UTC), Instance: "run-9", Reason: "429 <blink>\x1b"}
 	limiter := history.LimiterState{Name: "provider", Declared: rates, Rates: rates, Waiting: 4}
-	h := api.Handlers{}
+	h := b.backend.Operations()
 	api.Bind(h, api.GetLimiter, func(context.Context, api.Call, history.LimiterQuery) (history.LimiterDetail, error) {
 		return history.LimiterDetail{LimiterState: limiter, KeyStates: []history.LimiterKeyState{{Key: "eu", Rates: rates, Hold: hold, Calls: 12, Waiting: 4}}}, nil
 	})

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -19,7 +20,7 @@ type hubBackend struct {
 	gone   bool // everything was deleted
 }
 
-func (b *hubBackend) TaskHub(_ context.Context, name history.TaskHub) (cluster.TaskHub, error) {
+func (b *hubBackend) hub(name history.TaskHub) cluster.TaskHub {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, own := b.own[name]
@@ -30,17 +31,32 @@ func (b *hubBackend) TaskHub(_ context.Context, name history.TaskHub) (cluster.T
 	if !b.gone {
 		hub.Open, hub.Ended, hub.Bytes = 3, 4, 5_600_000
 	}
-	return hub, nil
+	return hub
 }
 
-func (b *hubBackend) TaskHubs(ctx context.Context) ([]cluster.TaskHub, error) {
-	orders, err := b.TaskHub(ctx, "orders")
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return []cluster.TaskHub{{Settings: b.others}, orders}, err
+func (b *hubBackend) bindHubs(h api.Handlers) {
+	api.Bind(h, api.GetTaskHub, func(_ context.Context, c api.Call, _ api.None) (api.TaskHub, error) { return b.hub(c.Hub), nil })
+	answers(h, api.ListTaskHubs, func(api.None) (api.TaskHubList, error) {
+		orders := b.hub("orders")
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return api.TaskHubList{TaskHubs: []api.TaskHub{{Settings: b.others}, orders}}, nil
+	})
+	answers(h, api.SetTaskHub, func(r api.SetTaskHubRequest) (api.None, error) {
+		if r.Settings != nil {
+			r.Settings.PlainArchive = r.PlainArchive
+		}
+		return api.None{}, b.setHub(r.TaskHub, (*history.HubSettings)(r.Settings), r.Fields...)
+	})
+	answers(h, api.DeleteTaskHub, func(api.TaskHubName) (api.None, error) { // it needs no time
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.gone = true
+		return api.None{}, nil
+	})
 }
 
-func (b *hubBackend) SetTaskHub(_ context.Context, name history.TaskHub, s *history.HubSettings, fields ...history.HubField) error {
+func (b *hubBackend) setHub(name history.TaskHub, s *history.HubSettings, fields ...history.HubField) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(fields) > 0 {
@@ -65,14 +81,6 @@ func (b *hubBackend) SetTaskHub(_ context.Context, name history.TaskHub, s *hist
 		}
 		b.own[name] = *s
 	}
-	return nil
-}
-
-// DeleteTaskHub needs no time.
-func (b *hubBackend) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.gone = true
 	return nil
 }
 

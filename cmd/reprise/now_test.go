@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
@@ -48,6 +49,10 @@ type leveled struct {
 
 func (leveled) Overview(context.Context, history.TaskHub) (history.Overview, error) {
 	return history.Overview{}, nil
+}
+
+func (b leveled) Operations() api.Handlers {
+	return bindDescription(b.backend.Operations(), b.Describe)
 }
 
 func (b leveled) Describe(context.Context) (cluster.Description, error) {

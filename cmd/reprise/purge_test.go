@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -23,10 +22,6 @@ func (b *backend) Purge(_ context.Context, r leader.PurgeRequest, children bool)
 		return 3, nil
 	}
 	return 1, nil
-}
-
-func (b *backend) CompactNode(_ context.Context, name string) (cluster.Compacted, error) {
-	return cluster.Compacted{Before: 500, After: 20}, nil
 }
 
 func TestPurgeCommand(t *testing.T) {

@@ -1,18 +1,17 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/internal/certs"
 )
 
-func (b *backend) RemoveNode(_ context.Context, name string, force bool) error {
+func remove(name string, force bool) error {
 	switch {
 	case name == "unchecked":
 		return access.ErrIssuerDown
@@ -24,12 +23,12 @@ func (b *backend) RemoveNode(_ context.Context, name string, force bool) error {
 	return nil
 }
 
-func (b *backend) RevokeNode(ctx context.Context, name string, force bool) ([]string, bool, error) {
-	return nil, false, b.RemoveNode(ctx, name, force)
-}
-
-func (b *backend) Revocations(context.Context) (certs.Revoked, error) {
-	return certs.Revoked{}.WithNode("n2", time.Unix(1, 0))
+func bindRemoval(h api.Handlers) {
+	answers(h, api.RemoveNode, func(r api.RemoveNodeRequest) (api.None, error) { return api.None{}, remove(r.Node, r.Force) })
+	answers(h, api.RevokeNode, func(r api.RemoveNodeRequest) (api.Revoked, error) { return api.Revoked{}, remove(r.Node, r.Force) })
+	answers(h, api.ListRevocations, func(api.None) (api.RevocationList, error) {
+		return api.RevocationList{Revocations: []api.Revocation{{Node: "n2", Time: time.Unix(1, 0).UTC()}}}, nil
+	})
 }
 
 func TestRemoveRevokes(t *testing.T) {

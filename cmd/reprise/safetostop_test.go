@@ -1,15 +1,22 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 )
 
-func (b *backend) SafeToStop(_ context.Context, node string) (cluster.StopCost, error) {
+func stopCost(q api.StopQuery) (cluster.StopCost, error) {
+	switch {
+	case q.Zone != "":
+		return cluster.StopCost{Partitions: []string{"group 1 needs zone " + q.Zone}}, nil
+	case len(q.Nodes) != 1:
+		return cluster.StopCost{Partitions: []string{"group 1 needs " + strings.Join(q.Nodes, "+")}}, nil
+	}
+	node := q.Nodes[0]
 	switch node {
 	case "n1":
 		return cluster.StopCost{}, nil

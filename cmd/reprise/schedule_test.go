@@ -2,12 +2,12 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
 	"github.com/reprise-run/reprise/history"
@@ -22,7 +22,7 @@ type scheduleBackend struct {
 	commands   []schedule.Command
 }
 
-func (b *scheduleBackend) ChangeSchedule(_ context.Context, _ history.TaskHub, name string, c schedule.Command, _ leader.RequestIdentity) (schedule.Answer, error) {
+func (b *scheduleBackend) change(name string, c schedule.Command) (schedule.Answer, error) {
 	b.scheduling.Lock()
 	defer b.scheduling.Unlock()
 	b.commands = append(b.commands, c)
@@ -37,7 +37,8 @@ func (b *scheduleBackend) ChangeSchedule(_ context.Context, _ history.TaskHub, n
 	return schedule.Answer{Instance: "nightly-1", Times: 3 * int64(c.To.Sub(c.From).Round(24*time.Hour)/(24*time.Hour))}, nil
 }
 
-func (b *scheduleBackend) Schedule(_ context.Context, _ history.TaskHub, name string) (schedule.View, error) {
+func (b *scheduleBackend) schedule(r api.ScheduleName) (schedule.View, error) {
+	name := r.Schedule
 	b.scheduling.Lock()
 	defer b.scheduling.Unlock()
 	if name == "none" {
@@ -60,8 +61,8 @@ func (b *scheduleBackend) Schedule(_ context.Context, _ history.TaskHub, name st
 	return v, nil
 }
 
-func (b *scheduleBackend) Schedules(context.Context, history.TaskHub, string, int) ([]schedule.View, string, error) {
-	return []schedule.View{{Spec: schedule.Spec{Name: "weekly"}, Warnings: []string{"its days have changed"}}, shownSchedule()}, "", nil
+func (b *scheduleBackend) schedules(api.SchedulesQuery) (api.ScheduleList, error) {
+	return api.ScheduleList{Schedules: []schedule.View{{Spec: schedule.Spec{Name: "weekly"}, Warnings: []string{"its days have changed"}}, shownSchedule()}}, nil
 }
 
 // last returns the last command that changed something.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -9,8 +8,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
-
-func (b *backend) UpgradeCluster(context.Context) (int, error) { return 8, nil }
 
 func TestUpgradeCommand(t *testing.T) {
 	serve(t)

@@ -1,20 +1,9 @@
 package main
 
 import (
-	"context"
 	"strings"
 	"testing"
-
-	"github.com/reprise-run/reprise/cluster"
 )
-
-func (b *backend) SafeToStopNodes(_ context.Context, nodes ...string) (cluster.StopCost, error) {
-	return cluster.StopCost{Partitions: []string{"group 1 needs " + strings.Join(nodes, "+")}}, nil
-}
-
-func (b *backend) SafeToStopZone(_ context.Context, zone string) (cluster.StopCost, error) {
-	return cluster.StopCost{Partitions: []string{"group 1 needs zone " + zone}}, nil
-}
 
 func TestSafeToStopMany(t *testing.T) {
 	serve(t)

@@ -1,3 +1,3 @@
-// Package hubsettings has the table of the settings of a task hub. Partial changes, the wire form and the flags
+// Package hubsettings has the table of the settings of a task hub. Partial changes and the flags
 // of "reprise hub set" follow from it.
 package hubsettings

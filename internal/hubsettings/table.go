@@ -7,7 +7,7 @@ import (
 
 // Setting is a row of [Table].
 type Setting struct {
-	Name  string // its history.HubField, its field in the message TaskHubSettings and, with hyphens, its flag
+	Name  string // its history.HubField and, with hyphens, its flag
 	Field string // in history.HubSettings
 	Help  string // of the flag
 }

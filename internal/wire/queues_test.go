@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 )
 
 // setAll gives each field of v a value of its own.
@@ -58,12 +57,8 @@ func survives[T any, M proto.Message](t *testing.T, from func(T) M, to func(M) T
 	}
 }
 
-// The empty key differs from none, and a limit of 0 from one that is not set.
 func TestQueuesAndLimiters(t *testing.T) {
-	survives(t, FromQueueDetail, QueueDetail)
-	survives(t, FromQueue, Queue, history.QueueState{}, history.QueueState{Declared: &history.QueueLimits{}, Set: history.QueueSettings{InAll: new(0)}})
-	survives(t, FromQueueQuery, QueueQuery, history.QueueQuery{}, history.QueueQuery{Key: new("")})
-	survives(t, FromQueueChange, QueueChange, history.QueueChange{}, history.QueueChange{Key: new(""), PerKey: new(0), Paused: new(false)})
+	survives(t, FromQueueLimits, QueueLimits)
 	survives(t, fromQueuePosition, queuePosition)
 	survives(t, fromLimiterWait, limiterWait)
 }

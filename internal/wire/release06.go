@@ -14,13 +14,6 @@ import (
 // This file has what nodes and clients of release 0.6 send or need during an upgrade. In that release, some protections
 // are switches. The proto files reserve their numbers, and our messages say under these numbers that the switches are on.
 
-// protectHub keeps a node of 0.6 from turning off the protections of a task hub when it replaces the settings. It also
-// tells a command of 0.6 that rewinds are guarded.
-func protectHub(m *reprisev1.TaskHubSettings) {
-	const edition = 34
-	setReserved(m, edition, 2)
-}
-
 // keepLastResult asks a node of 0.6 to keep the last result of a schedule, and confirms that to a client of 0.6. Both
 // refuse the switch for a schedule that signals an entity.
 func keepLastResult(m *reprisev1.ScheduleSpec) {

@@ -17,8 +17,7 @@ func TestSwitchesAreOnForRelease06(t *testing.T) {
 		m    proto.Message
 		want string
 	}{
-		"task hub":         {FromHubSettings(history.HubSettings{}), "900202"}, // field 34 is 2
-		"scheduled start":  {to(schedule.Target{Orchestration: "o"}), "7801"},  // field 15 is true
+		"scheduled start":  {to(schedule.Target{Orchestration: "o"}), "7801"}, // field 15 is true
 		"scheduled signal": {to(schedule.Target{Entity: "@e@k", Operation: "add"}), ""},
 	} {
 		if got := fmt.Sprintf("%x", []byte(c.m.ProtoReflect().GetUnknown())); got != c.want {

@@ -58,7 +58,7 @@ func Schedule(m *reprisev1.Schedule) schedule.View {
 		Spec: ScheduleSpec(m.GetSpec()), Status: m.GetStatus(), Reason: m.GetReason(), Created: Time(m.GetCreated()), Changed: Time(m.GetChanged()),
 		Next: []time.Time{}, Running: scheduledRuns(m.GetRunning()), Recent: scheduledRuns(m.GetRecent()), Skipped: []schedule.SkippedTime{}, // not null in JSON
 		Waiting: m.GetWaiting(), Started: m.GetStarted(), Counted: m.GetCounted(), Failed: m.GetFailed(), SkippedCount: m.GetSkippedCount(),
-		Warnings: m.GetWarnings(), Declared: schedule.Declaration{Release: m.GetDeclaredBy(), Status: m.GetDeclaredStatus()},
+		Warnings: m.GetWarnings(),
 	}
 	for _, t := range m.GetNext() {
 		v.Next = append(v.Next, Time(t))
@@ -75,7 +75,6 @@ func FromSchedule(v schedule.View) *reprisev1.Schedule {
 		Spec: FromScheduleSpec(v.Spec), Status: v.Status, Reason: v.Reason, Created: FromTime(v.Created), Changed: FromTime(v.Changed),
 		Running: fromScheduledRuns(v.Running), Recent: fromScheduledRuns(v.Recent),
 		Waiting: v.Waiting, Started: v.Started, Counted: v.Counted, Failed: v.Failed, SkippedCount: v.SkippedCount, Warnings: v.Warnings,
-		DeclaredBy: v.Declared.Release, DeclaredStatus: v.Declared.Status,
 	}
 	for _, t := range v.Next {
 		m.Next = append(m.Next, timestamppb.New(t))
