@@ -2,7 +2,6 @@ package suspects
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -113,12 +112,11 @@ func (w *Warden) mustPause(a suspicion.Attempt, program string) bool {
 }
 
 func (w *Warden) askForPlace(key askKey, req placeRequest) {
-	ctx, cancel := context.WithTimeout(w.cfg.Ctx, askTimeout+newsTimeout)
-	defer cancel()
+	var err error
 	granted, began := false, time.Now()
 	if key.node == w.cfg.Self {
-		granted = w.awaitPlace(ctx, &req, askTimeout) != nil
-	} else if err := w.call(ctx, key.node, methodPlace, req, &granted); err != nil {
+		granted = w.awaitPlace(w.cfg.Ctx, &req, askTimeout) != nil
+	} else if granted, err = methodPlace.Call(w.cfg.Ctx, w.cfg.RPC.Within(askTimeout+newsTimeout), key.node, req); err != nil {
 		w.cfg.Log.Debug("could not ask for the trial of a suspect", "peer", key.node, "error", err)
 	}
 	w.mu.Lock()

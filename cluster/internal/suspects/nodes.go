@@ -2,14 +2,13 @@ package suspects
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -18,7 +17,7 @@ import (
 )
 
 // methodNews exchanges what two wardens know.
-const methodNews = peer.Method("suspects/news")
+var methodNews = rpc.Declare[news, news]("suspects/news", rpc.Msgpack)
 
 const (
 	newsTimeout = time.Second
@@ -263,10 +262,8 @@ func (w *Warden) exchange(ctx context.Context, id peer.NodeID, passed []leader.A
 		return
 	}
 	told, from, to := w.newsFor(id, passed)
-	ctx, cancel := context.WithTimeout(ctx, newsTimeout+time.Duration(len(told.Turns))*time.Millisecond)
-	defer cancel()
-	var theirs news
-	if err := w.call(ctx, id, methodNews, told, &theirs); err != nil {
+	theirs, err := methodNews.Call(ctx, w.cfg.RPC.Within(newsTimeout), id, told)
+	if err != nil {
 		w.cfg.Log.Debug("could not exchange news about suspects", "peer", id, "error", err)
 		return
 	}
@@ -280,28 +277,10 @@ func (w *Warden) exchange(ctx context.Context, id peer.NodeID, passed []leader.A
 	}
 }
 
-func (w *Warden) call(ctx context.Context, to peer.NodeID, method peer.Method, request, answer any) error {
-	body, err := msgpack.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("encode %s: %w", method, err)
-	}
-	if body, err = w.cfg.RPC.Call(ctx, to, method, body); err != nil {
-		return err
-	}
-	if err := msgpack.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("decode answer to %s: %w", method, err)
-	}
-	return nil
-}
-
-func (w *Warden) handleNews(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
-	var theirs news
-	if err := msgpack.Unmarshal(body, &theirs); err != nil {
-		return nil, fmt.Errorf("decode news about suspects: %w", err)
-	}
+func (w *Warden) handleNews(_ context.Context, from peer.NodeID, theirs news) (news, error) {
 	w.hear(from, theirs)
 	answer, _, _ := w.newsFor(from, nil)
-	return msgpack.Marshal(answer)
+	return answer, nil
 }
 
 // hear takes the news of another node.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vmihailenco/msgpack/v5"
+
 	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -84,6 +86,20 @@ func TestNewsHasWhatANodeLacks(t *testing.T) {
 		m.hear("b", news{Process: 2})
 		want(3)
 	})
+}
+
+// Release 0.6 would take the record of a turn for that of an activity.
+func TestRelease06SeesOnlyActivities(t *testing.T) {
+	b, err := msgpack.Marshal(news{recordList: listOf(map[subject]record{{Name: "pay"}: {Level: 2}, turnOf("h", "1").subject: {Level: 4}})})
+	var old struct {
+		Names []struct {
+			Name  struct{ Scope, Activity string }
+			Level int
+		}
+	}
+	if err := errors.Join(err, msgpack.Unmarshal(b, &old)); err != nil || fmt.Sprint(old.Names) != "[{{ pay} 2}]" {
+		t.Errorf("%+v, %v", old, err)
+	}
 }
 
 func TestFilesOfRelease06Open(t *testing.T) {

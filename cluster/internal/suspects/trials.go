@@ -2,13 +2,11 @@ package suspects
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
+	"github.com/reprise-run/reprise/cluster/internal/rpc"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
@@ -19,7 +17,7 @@ import (
 // than it had at its last loss. Then the suspect goes on like any attempt, and the next one gets its place.
 
 // methodPlace asks for the place of one trial.
-const methodPlace = peer.Method("suspects/place")
+var methodPlace = rpc.Declare[placeRequest, bool]("suspects/place", rpc.Msgpack)
 
 const (
 	// groupFactor is by how much a group shrinks with each level: 64 suspects, 8, one.
@@ -142,12 +140,8 @@ func (w *Warden) close(s scope, busyUntil time.Time) {
 	}
 }
 
-func (w *Warden) handlePlace(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req placeRequest
-	if err := msgpack.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode request for a trial: %w", err)
-	}
-	return msgpack.Marshal(w.awaitPlace(ctx, &req, askTimeout) != nil)
+func (w *Warden) handlePlace(ctx context.Context, _ peer.NodeID, req placeRequest) (granted bool, _ error) {
+	return w.awaitPlace(ctx, &req, askTimeout) != nil, nil
 }
 
 // awaitPlace waits for some time until it can keep a place for a trial. It returns nil if it cannot.

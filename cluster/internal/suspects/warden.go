@@ -136,8 +136,8 @@ func New(cfg Config) *Warden {
 
 // Serve answers the calls of other nodes.
 func (w *Warden) Serve() {
-	w.cfg.RPC.Handle(methodNews, w.handleNews)
-	w.cfg.RPC.Handle(methodPlace, w.handlePlace)
+	methodNews.Handle(w.cfg.RPC, w.handleNews)
+	methodPlace.Handle(w.cfg.RPC, w.handlePlace)
 }
 
 // Introduce counts the death of the previous process for the turns that it was running, and tells the nodes of
