@@ -20,6 +20,8 @@ import (
 	"github.com/reprise-run/reprise/worker"
 )
 
+// The program of the previous release has this file, too, so it may only use what both releases have.
+
 // unbound is the name of an orchestrator that no code has.
 const unbound = "nobody-binds-this"
 
@@ -61,8 +63,8 @@ var forwardedCalls = []struct {
 		return err
 	}},
 	{"a schedule", useSchedule},
-	{"a worker", useWorker},
-	{"a Go worker", useGoWorker},
+	{"a worker", runOnWorker},
+	{"a Go worker", runOnGoWorker},
 }
 
 func useSchedule(ctx context.Context, api *client.Client) error {
@@ -81,8 +83,8 @@ func useSchedule(ctx context.Context, api *client.Client) error {
 	}
 }
 
-// useWorker connects a worker to the first node, which is upgraded first, and waits for a work item.
-func useWorker(ctx context.Context, api *client.Client) (err error) {
+// runOnWorker connects a worker to the first node, which is upgraded first, and waits for a work item.
+func runOnWorker(ctx context.Context, api *client.Client) (err error) {
 	d, err := api.Cluster(ctx)
 	if err != nil {
 		return err
@@ -110,8 +112,8 @@ func useWorker(ctx context.Context, api *client.Client) (err error) {
 	return errors.Join(err, api.Terminate(ctx, id, nil))
 }
 
-// useGoWorker has a Go worker check its code and run an instance.
-func useGoWorker(ctx context.Context, api *client.Client) error {
+// runOnGoWorker has a Go worker check its code and run an instance.
+func runOnGoWorker(ctx context.Context, api *client.Client) error {
 	orchestrator, registry := reprise.NewOrchestrator[reprise.None, reprise.None]("on-a-go-worker"), reprise.NewRegistry()
 	reprise.Bind(registry, orchestrator, func(*reprise.Orchestration, reprise.None) (reprise.None, error) { return reprise.None{}, nil })
 	id, err := api.Start(ctx, orchestrator.Name(), nil)

@@ -31,7 +31,7 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 	}
 	to := peer.NodeID(name)
 	if _, ok := l.Node(to); !ok {
-		return Compacted{}, fmt.Errorf("compact %s: %w", name, ErrNoNode)
+		return Compacted{}, fmt.Errorf("compact node %q: %w", name, ErrNoNode)
 	}
 	indexes := make([]uint64, len(l.Partitions))
 	err := route.InParallel(len(indexes), func(i int) (err error) {
@@ -53,7 +53,7 @@ func (ad *Admin) CompactNode(ctx context.Context, name string) (Compacted, error
 		err = fmt.Errorf("%w: %w", rpc.ErrUnavailable, err)
 	}
 	if err != nil {
-		return done, fmt.Errorf("compact %s: %w", name, err)
+		return done, fmt.Errorf("compact node %q: %w", name, err)
 	}
 	return done, nil
 }
