@@ -76,6 +76,9 @@ type Need struct {
 	Follows bool
 }
 
+// Stores reports whether a call with this need may store payloads in its task hub. Readers store nothing.
+func (n Need) Stores() bool { return n.Role&RoleWork != 0 && n.Where == InHub }
+
 // What calls need.
 var (
 	Everybody   = Need{Where: Public}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -55,7 +56,7 @@ func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.Signal
 // sends again counts once. There is none if the client's clock is far ahead.
 func signalIdentity(m *durabletask.SignalEntityRequest) leader.RequestIdentity {
 	who := leader.RequestIdentity{ID: m.GetRequestId(), Sent: wire.Time(m.GetRequestTime())}
-	if len(who.ID) > maxRequestIDBytes || who.Sent.IsZero() || time.Until(who.Sent) > time.Minute {
+	if len(who.ID) > intake.MaxRequestIDBytes || who.Sent.IsZero() || time.Until(who.Sent) > time.Minute {
 		return leader.RequestIdentity{}
 	}
 	return who

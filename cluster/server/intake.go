@@ -23,7 +23,6 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -54,8 +53,8 @@ func kindOf(method string) intake.Kind {
 		reprisev1.ForkService_ForkInstance_FullMethodName:
 		return intake.Adding
 	}
-	if op := operationOf(method); op != nil && op.Adds {
-		return intake.Adding
+	if op := operationOf(method); op != nil {
+		return intake.KindOf(op)
 	}
 	if waits[method] {
 		return intake.Waiting
@@ -82,11 +81,10 @@ func (s *Server) within(ctx context.Context, method string, req any, handler grp
 	return answer, err
 }
 
-// maySend refuses a large answer if too many wait to be sent. Leaders wait for room before they read a payload. But
-// those on other nodes do not see how much this one has yet to send.
+// maySend is [intake.Answer].
 func (s *Server) maySend(ctx context.Context, answer any) error {
-	if a := s.memory.Answers; a.Used() > a.Size()+2*history.MaxPayloadBytes && sizeOf(answer) > intake.LargeBytes {
-		return s.refused(ctx, intake.Refusal("more large answers"))
+	if err := intake.Answer(&s.memory, func() int { return sizeOf(answer) }); err != nil {
+		return s.refused(ctx, err)
 	}
 	return nil
 }

@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -11,16 +9,12 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
-	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// maxRequestIDBytes limits request IDs, because leaders store them.
-const maxRequestIDBytes = 128
 
 // instanceRef returns the instance of a call. Its task hub comes from the metadata.
 func instanceRef(ctx context.Context, id string) (leader.InstanceRef, error) {
@@ -38,10 +32,7 @@ func taskHub(ctx context.Context) (history.TaskHub, error) {
 	if named := first(ctx, "taskhub"); named != "" {
 		hub = wiretext.Hub(named)
 	}
-	if hub == jobs.Hub {
-		return hub, fmt.Errorf("%w: the task hub %q belongs to the cluster; use \"reprise job\" to see jobs", leader.ErrInvalid, hub)
-	}
-	return hub, history.ValidateTaskHub(hub)
+	return hub, intake.CheckTaskHub(hub)
 }
 
 // identity returns the request ID of a call and its time; the zero value if there is none.
@@ -49,21 +40,11 @@ func identity(ctx context.Context) (leader.RequestIdentity, error) {
 	if who, ok := ctx.Value(identityKey{}).(leader.RequestIdentity); ok {
 		return who, nil
 	}
-	id := first(ctx, "reprise-request-id")
-	if id == "" {
-		return leader.RequestIdentity{}, nil
+	who, err := intake.Identity(first(ctx, intake.RequestIDKey), first(ctx, intake.RequestTimeKey))
+	if who.ID != "" {
+		who.Receipt, who.ByActivity = ctx.Value(receiptKey{}) != nil, first(ctx, "reprise-by-activity") != ""
 	}
-	if len(id) > maxRequestIDBytes {
-		return leader.RequestIdentity{}, fmt.Errorf("%w: reprise-request-id has %d bytes; the limit is %d", leader.ErrInvalid, len(id), maxRequestIDBytes)
-	}
-	text := first(ctx, "reprise-request-time")
-	sent, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return leader.RequestIdentity{}, fmt.Errorf("%w: reprise-request-time %q is not a number of nanoseconds since 1970", leader.ErrInvalid, text)
-	}
-	return leader.RequestIdentity{
-		ID: id, Sent: time.Unix(0, sent).UTC(), Receipt: ctx.Value(receiptKey{}) != nil, ByActivity: first(ctx, "reprise-by-activity") != "",
-	}, nil
+	return who, err
 }
 
 // identityOrNew is [identity] for calls that need a request ID. A call without one gets a new one.
@@ -102,7 +83,7 @@ func isOwnClient(ctx context.Context) bool { return first(ctx, "reprise-leader-t
 
 // run returns which run of the instance a call is for; empty: any. Clients send it to reach only
 // the instance that they have started.
-func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, "reprise-execution")) }
+func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, intake.RunKey)) }
 
 // traceOf returns the trace of a call: that of its request, or else that of its metadata.
 func traceOf(ctx context.Context, m *durabletask.TraceContext) history.Trace {

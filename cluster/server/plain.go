@@ -16,7 +16,7 @@ import (
 // checkPlain refuses a request that would store a plain payload in a task hub whose code encrypts.
 func (s *Server) checkPlain(ctx context.Context, call *access.Call, req any) error {
 	node, ok := s.backend.(interface{ RefusesPlain(history.TaskHub) bool })
-	if !ok || call.Needs.Role&access.Work == 0 || call.Needs.Where != access.InHub { // readers store nothing
+	if !ok || !call.Needs.Stores() {
 		return nil
 	}
 	if strings.HasPrefix(call.Method, "/TaskHubSidecarService/Complete") { // this node may not know the worker yet

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -54,12 +55,12 @@ func TestDispensableReadsAreBounded(t *testing.T) {
 	running := 0
 	var oneMore func(context.Context) (any, error)
 	oneMore = func(ctx context.Context) (any, error) {
-		if running++; running > maxDispensable {
+		if running++; running > intake.MaxDispensable {
 			return nil, nil
 		}
 		return s.do(ctx, method, oneMore)
 	}
-	if _, err := s.do(ctx, method, oneMore); !errors.Is(err, errShed) || running != maxDispensable {
+	if _, err := s.do(ctx, method, oneMore); !errors.Is(err, intake.ErrShed) || running != intake.MaxDispensable {
 		t.Errorf("%d reads ran at a time, then: %v", running, err)
 	}
 	// There is room again. If a leader refuses the read, the client must not repeat it either.

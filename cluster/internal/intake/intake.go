@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -40,6 +42,17 @@ const (
 	// Adding calls are brief and bring new work. They never fill the share that people need to end an overload.
 	Adding
 )
+
+// KindOf returns how an operation is admitted.
+func KindOf(op *api.Operation) Kind {
+	switch {
+	case op.Adds:
+		return Adding
+	case op.Waits:
+		return Waiting
+	}
+	return Brief
+}
 
 // Call admits a call whose request of so many bytes has been read. Give the bytes that it returns back to b.Calls
 // when the call has ended. Error: [leader.OverloadError].
@@ -108,6 +121,15 @@ func Large(ctx context.Context, b *memory.Budget, kind Kind, requestBytes int) (
 		b.Waits.Give(kept)
 	}
 	return begin, end, nil
+}
+
+// Answer refuses the large answer to a read if too many wait to be sent. Leaders wait for room before they read a payload.
+// But those on other nodes do not see how much this one has yet to send. It asks for the size only then.
+func Answer(b *memory.Budget, sizeBytes func() int) error {
+	if b.Answers.Used() > b.Answers.Size()+2*history.MaxPayloadBytes && sizeBytes() > LargeBytes {
+		return Refusal("more large answers")
+	}
+	return nil
 }
 
 // Refusal returns the error for a call that the node has no memory for.
