@@ -54,6 +54,9 @@ func fill(t *testing.T, v reflect.Value, above map[reflect.Type]bool) {
 		defer delete(above, typ)
 		element := reflect.New(typ.Elem())
 		fill(t, element.Elem(), above)
+		if e := element.Elem(); e.Kind() == reflect.Pointer && e.IsNil() { // no message has a list of nothing
+			return
+		}
 		switch typ.Kind() {
 		case reflect.Pointer:
 			v.Set(element)
