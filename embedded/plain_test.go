@@ -70,9 +70,9 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 	rawGreet := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](greet.Name())
 	errOf := func(_ any, err error) error { return err }
 	webhook := func(path, body string) error {
-		w := visit(node.HTTPAPI(), "POST", httpapi.Path+path, body, func(r *http.Request) {
+		w := visit(node.HTTPAPI(), "POST", path, body, func(r *http.Request) {
 			r.Host, r.RemoteAddr = "127.0.0.1", "127.0.0.1:1"
-			if !strings.HasPrefix(path, "/entities") { // these also take text
+			if !strings.Contains(path, "/entities") { // these also take text
 				r.Header.Set("Content-Type", "application/json")
 			}
 		})
@@ -88,9 +88,10 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 		"event":          client.Raise(ctx, keyless, "a", reprise.NewEvent[string]("e"), "a"),
 		"result":         client.CompleteActivity(ctx, keyless, token, "a"),
 		"error":          keyless.FailActivity(ctx, token, reprise.FailureOf(nil, errors.New("a"))),
-		"start by HTTP":  webhook("/orchestrators/greet", `"a"`),
-		"event by HTTP":  webhook("/instances/a/raiseEvent/e", `"a"`),
-		"signal by HTTP": webhook("/entities/account/a?op=add", `a`),
+		"start by HTTP":  webhook(httpapi.Path+"/orchestrators/greet", `"a"`),
+		"event by HTTP":  webhook(httpapi.Path+"/instances/a/raiseEvent/e", `"a"`),
+		"operation":      webhook(httpapi.OperationsPath+"/Start", `{"name":"greet","input":"a"}`),
+		"signal by HTTP": webhook(httpapi.Path+"/entities/account/a?op=add", `a`),
 	} {
 		if !isRefusedAsPlain(err) {
 			t.Errorf("%s without the key: %v", what, err)
@@ -102,7 +103,7 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 		"Raw":                 errOf(client.Execute(ctx, node.Client(), rawGreet, reprise.Raw(`"a"`), client.WithID("stored"))),
 		"Raw without the key": errOf(client.Execute(ctx, keyless, rawGreet, reprise.Raw(`"a"`))),
 		"no value":            errOf(client.Run(ctx, keyless, reprise.NewOrchestrator[reprise.None, string]("greet"), reprise.None{})),
-		"no body by HTTP":     webhook("/orchestrators/greet", ""),
+		"no body by HTTP":     webhook(httpapi.Path+"/orchestrators/greet", ""),
 		"a stored value":      errOf(keyless.Restart(ctx, "stored", client.AsNew("again"), client.AllowRepeats())),
 	} {
 		if err != nil {
@@ -113,7 +114,7 @@ func TestTaskHubThatEncryptsRefusesPlainPayloads(t *testing.T) {
 	if err := keyless.SetTaskHub(ctx, history.DefaultTaskHub, &history.HubSettings{AcceptPlain: true}, history.HubAcceptPlain); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(errOf(client.Run(ctx, keyless, greet, "a")), webhook("/orchestrators/greet", `"a"`)); err != nil {
+	if err := errors.Join(errOf(client.Run(ctx, keyless, greet, "a")), webhook(httpapi.Path+"/orchestrators/greet", `"a"`)); err != nil {
 		t.Errorf("after the operator has accepted them: %v", err)
 	}
 }

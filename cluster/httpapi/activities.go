@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -77,11 +78,8 @@ func (c *call) bodyWithToken(body any, text *string) (token history.AttemptToken
 	if *text == "" {
 		return token, invalid(`the body needs "token": that of the attempt`)
 	}
-	if token, err = history.ParseAttemptToken(*text); err != nil {
-		return token, invalid("%v", err)
-	}
-	if token.Hub != c.ref.Hub { // the caller was admitted to that one
-		return token, invalid("the token is of task hub %q; name it in the parameter taskHub", token.Hub)
+	if token, err = (api.Call{Hub: c.ref.Hub}).Attempt(*text); err != nil {
+		return token, err
 	}
 	c.setID(token.Instance)
 	return token, nil

@@ -17,18 +17,19 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
-	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// call is a request to a route. One goroutine uses it.
+// call is a request to a route, or for an operation. One goroutine uses it.
 type call struct {
 	request *http.Request
+	op      *api.Operation // nil for a route
 	route   route
 	path    map[string]string // the variables of the route
 	query   *query
@@ -81,13 +82,11 @@ func (c *call) setID(id history.InstanceID) { c.ref.ID, c.about.Instance = id, s
 
 // validate checks the task hub and the ID.
 func (c *call) validate() error {
-	switch err := history.ValidateTaskHub(c.ref.Hub); {
+	switch err := intake.CheckTaskHub(c.ref.Hub); {
 	case err != nil:
 		return err
 	case !utf8.ValidString(c.request.URL.Path):
 		return invalid("the path is not UTF-8")
-	case c.ref.Hub == jobs.Hub:
-		return invalid("the task hub %q belongs to the cluster", c.ref.Hub)
 	case strings.Contains(c.path["entityName"], "@"):
 		return invalid("the name of an entity has no @; write /entities/NAME/KEY")
 	case c.path["entityKey"] != "":
@@ -98,19 +97,27 @@ func (c *call) validate() error {
 	return nil
 }
 
-var errLargeBody = fmt.Errorf("%w: a body may have at most %d bytes", leader.ErrTooLarge, history.MaxPayloadBytes)
+var errLargeBody = largeBody(history.MaxPayloadBytes)
+
+func largeBody(limit int) error {
+	return fmt.Errorf("%w: a body may have at most %d bytes", api.ErrTooLarge, limit)
+}
 
 // readBody reads the body when the node has memory for it, and converts it to UTF-8.
 func (c *call) readBody(ctx context.Context, w http.ResponseWriter, budget *memory.Budget) (err error) {
-	if c.request.ContentLength > history.MaxPayloadBytes {
-		return errLargeBody
+	limit := history.MaxPayloadBytes
+	if c.op != nil {
+		limit = c.op.MaxRequestBytes()
 	}
-	from := http.MaxBytesReader(w, c.request.Body, history.MaxPayloadBytes)
+	if c.request.ContentLength > int64(limit) {
+		return largeBody(limit)
+	}
+	from := http.MaxBytesReader(w, c.request.Body, int64(limit))
 	c.body, err = io.ReadAll(io.LimitReader(from, intake.LargeBytes+1))
 	if err == nil && len(c.body) > intake.LargeBytes {
 		size := int(c.request.ContentLength)
 		if size < 0 { // not declared
-			size = history.MaxPayloadBytes
+			size = limit
 		}
 		begin, end, refusal := intake.Large(ctx, budget, c.kind(), size)
 		if refusal != nil {
@@ -124,7 +131,7 @@ func (c *call) readBody(ctx context.Context, w http.ResponseWriter, budget *memo
 		c.body = whole.Bytes()
 	}
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return errLargeBody
+		return largeBody(limit)
 	}
 	if err != nil {
 		return invalid("read the body: %v", err)
@@ -139,6 +146,9 @@ func (c *call) readBody(ctx context.Context, w http.ResponseWriter, budget *memo
 func (c *call) waits() bool { return c.query.text("timeout") != "" || c.path["streamName"] != "" }
 
 func (c *call) kind() intake.Kind {
+	if c.op != nil {
+		return intake.KindOf(c.op)
+	}
 	if c.waits() {
 		return intake.Waiting
 	}

@@ -1,10 +1,15 @@
-// Package httpapi serves the HTTP management API of Durable Functions on a node. Scripts, webhooks and
-// monitoring tools use it to start, read and steer orchestrations and entities; see docs/reference/http-api.md.
+// Package httpapi serves a cluster over HTTP; see docs/reference/http-api.md. It has two parts:
 //
-// Package embedded serves it on the node's HTTP port. With a node of package cluster:
+//   - Each operation of package api, at [OperationsPath]. operations.go serves all of them from their table, and
+//     operationsopenapi.go describes them.
+//   - The management API of Durable Functions, at [Path]. The table in routes.go lists its routes with their roles, and
+//     openapi.yaml describes them.
 //
-//	mux.Handle(httpapi.Path+"/", httpapi.New(node, logger))
+// Package embedded serves both on the node's HTTP port. With a node of package cluster:
 //
-// The table in routes.go lists all routes with their roles, and openapi.yaml describes them for callers.
+//	handler := httpapi.New(node, logger)
+//	mux.Handle(httpapi.OperationsPath+"/", handler)
+//	mux.Handle(httpapi.Path+"/", handler)
+//
 // Errors become status codes only in errors.go.
 package httpapi

@@ -17,7 +17,10 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// The base paths of the API in current versions of Durable Functions, and in version 1.
+// OperationsPath is the base path of the operations of package api. Each has its name below it.
+const OperationsPath = "/api/v1"
+
+// The base paths of the management API in current versions of Durable Functions, and in version 1.
 const (
 	Path   = "/runtime/webhooks/durabletask"
 	PathV1 = "/admin/extensions/DurableTaskExtension"
@@ -30,13 +33,14 @@ const (
 	transferPatience = time.Minute
 )
 
-// Handler serves the API under [Path] and [PathV1]. To serve it below another path, use [http.StripPrefix].
-// It is safe for concurrent use.
+// Handler serves the API under [OperationsPath], [Path] and [PathV1]. To serve it below another path, use
+// [http.StripPrefix]. It is safe for concurrent use.
 type Handler struct {
-	memory memory.Budget
-	node   *cluster.Node
-	log    *slog.Logger
-	code   codeCheck
+	memory  memory.Budget
+	node    *cluster.Node
+	log     *slog.Logger
+	code    codeCheck
+	shedder intake.Shedder
 
 	mu       sync.Mutex // keeps requests from beginning while stopping is canceled
 	stopping context.Context
@@ -55,10 +59,11 @@ func New(node *cluster.Node, log *slog.Logger) *Handler {
 }
 
 // Before returns a handler that serves the API, and gives all other paths to next. Unlike a
-// [http.ServeMux], it accepts the base paths in upper and lower case.
+// [http.ServeMux], it accepts the base paths of Durable Functions in upper and lower case.
 func (h *Handler) Before(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, ours := belowBase(r.URL.EscapedPath()); ours {
+		_, isOperation := operationName(r)
+		if _, isRoute := belowBase(r.URL.EscapedPath()); isOperation || isRoute {
 			h.ServeHTTP(w, r)
 		} else {
 			next.ServeHTTP(w, r)
@@ -68,12 +73,19 @@ func (h *Handler) Before(next http.Handler) http.Handler {
 
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	serve, fail := h.serve, failure
+	if _, ok := operationName(r); ok {
+		serve, fail = h.serveOperation, operationFailure
+	}
 	if !h.begin() {
-		h.reply(w, r, failure(errStopping))
+		h.reply(w, r, fail(errStopping))
 		return
 	}
 	defer h.running.Done()
-	h.reply(w, r, h.serve(w, r))
+	if r.ContentLength != 0 { // also for refusals: the server reads the rest of a body before it answers
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferPatience)) // not all servers can
+	}
+	h.reply(w, r, serve(w, r))
 }
 
 func (h *Handler) begin() bool {
@@ -86,11 +98,8 @@ func (h *Handler) begin() bool {
 	return true
 }
 
-// serve does a request if its caller may make it, and records it.
+// serve does a request to a route if its caller may make it, and records it.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) answer {
-	if r.ContentLength != 0 { // also for refusals: the server reads the rest of a body before it answers
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferPatience)) // not all servers can
-	}
 	c, err := newCall(r)
 	if err != nil {
 		return failure(err)
@@ -123,14 +132,12 @@ func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answe
 	defer func() { c.release() }()
 	if c.route.method == http.MethodPost {
 		if err := c.readBody(ctx, w, &h.memory); err != nil {
-			h.node.Runs().CountRefusal(c.ref.Hub, err)
-			return answer{}, err
+			return answer{}, h.refused(c, err)
 		}
 	}
 	taken, err := intake.Call(&h.memory, c.kind(), len(c.body))
 	if err != nil {
-		h.node.Runs().CountRefusal(c.ref.Hub, err)
-		return answer{}, err
+		return answer{}, h.refused(c, err)
 	}
 	defer h.memory.Calls.Give(taken)
 	c.admitted, c.out, c.refusesPlain = ctx, w, h.node.Hosts().RefusesPlain
@@ -163,15 +170,15 @@ func (h *Handler) await(c *call, ref leader.InstanceRef, run leader.Run, limit t
 // needs to hand its partitions over.
 const stopPatience = 3 * time.Second
 
-// Stop refuses new requests, lets those that wait answer 202, and gives all of them a moment to end. Call it
-// before the node stops.
+// Stop refuses new requests, ends the waits, and gives all requests a moment to end. A start that waits answers
+// 202. Call it before the node stops.
 func (h *Handler) Stop(ctx context.Context) {
 	h.mu.Lock()
 	h.stop()
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
-	go func() { // it ends, because each request has a time limit, or ends with the stop
+	go func() { // it ends, because each request has a time limit, or ends with the stop or the node
 		h.running.Wait()
 		cancel()
 	}()

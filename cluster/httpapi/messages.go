@@ -5,25 +5,34 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/ended"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
 	event, err := c.event()
-	if err != nil {
-		return answer{}, err
+	if err == nil {
+		_, err = h.raiseEvent(ctx, c, event)
 	}
-	return accepted, h.node.Runs().Raise(ctx, event)
+	return accepted, err
+}
+
+// raiseEvent does the operation for a route.
+func (h *Handler) raiseEvent(ctx context.Context, c *call, event api.EventParams) (api.Raised, error) {
+	raised, err := h.doOperation(ctx, api.RaiseEvent.Operation, api.Call{Hub: c.ref.Hub, Trace: c.trace()}, event)
+	if err != nil {
+		return api.Raised{}, err
+	}
+	return raised.(api.Raised), nil
 }
 
 // startAndRaise takes the event from the body, so that the URL can be that of a webhook.
@@ -43,18 +52,15 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	start.Identity, start.Reuse, start.SameOrchestrator = event.Identity, replace, true
-	sent, err := h.node.Runs().Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
-	if errors.Is(err, leader.ErrExists) {
-		err = leader.ErrEnded
-		if in, unread := h.node.Runs().Status(ctx, leader.StatusRequest{Instance: start.Instance}); unread == nil { // else no advice
-			err = fmt.Errorf("%w: %s", err, ended.Advice(in.Status, "a rewind", "replaceExisting="+in.Status.String()))
-		}
+	event.Start = &api.NewRun{Name: start.Name, Version: start.Version, Input: api.Value(input), ReplaceExisting: slices.Collect(maps.Keys(replace))}
+	if start.Queue != nil {
+		event.Start.Queue, event.Start.QueueKey = start.Queue.Queue, start.Queue.Key
 	}
+	raised, err := h.raiseEvent(ctx, c, event)
 	if err != nil {
 		return answer{}, err
 	}
-	return h.started(c, leader.Run(sent.Run.Execution), timeout, v)
+	return h.started(c, leader.Run(raised.Run), timeout, v)
 }
 
 // replaced reads which instances a start replaces: those with some statuses.
@@ -71,30 +77,32 @@ func (q *query) replaced(name string) leader.ReusePolicy {
 }
 
 // event returns the event of a call.
-func (c *call) event() (req leader.RaiseRequest, err error) {
+func (c *call) event() (api.EventParams, error) {
 	if !c.saysJSON() {
-		return req, invalid("an event needs the header Content-Type: application/json")
+		return api.EventParams{}, invalid("an event needs the header Content-Type: application/json")
 	}
-	req = leader.RaiseRequest{Instance: c.ref, Name: c.path["eventName"], Trace: c.trace(), RefuseEnded: true}
-	if req.Data, err = c.jsonBody(); err != nil {
-		return req, err
-	}
-	req.Identity, err = c.identity(history.KindEventRaised, req.Name)
-	return req, err
+	data, err := c.jsonBody()
+	return api.EventParams{ID: c.ref.ID, Name: c.path["eventName"], Input: api.Value(data), Message: api.Message{MessageID: c.idempotencyKey()}}, err
 }
 
 // identity returns the identity of a message with the header Idempotency-Key, and otherwise the zero value.
-// It takes any key, because programs have sent keys before these had a meaning.
 func (c *call) identity(kind history.Kind, name string) (leader.RequestIdentity, error) {
+	key := c.idempotencyKey()
+	if key == "" {
+		return leader.RequestIdentity{}, nil
+	}
+	return leader.RequestIdentity{Sent: time.Now()}.OfMessage(kind, name, key)
+}
+
+// idempotencyKey returns the header Idempotency-Key as a message ID; empty if there is none. It takes any key, because
+// programs have sent keys before these had a meaning.
+func (c *call) idempotencyKey() string {
 	key := strings.Join(slices.Compact(slices.Clone(c.request.Header.Values("Idempotency-Key"))), ", ")
 	if bare, err := strconv.Unquote(key); err == nil && strings.HasPrefix(key, `"`) { // senders use both forms
 		key = bare
 	}
-	if key == "" {
-		return leader.RequestIdentity{}, nil
-	}
-	if history.ValidateMessageID(key) != nil {
+	if key != "" && history.ValidateMessageID(key) != nil {
 		key = fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
 	}
-	return leader.RequestIdentity{Sent: time.Now()}.OfMessage(kind, name, key)
+	return key
 }

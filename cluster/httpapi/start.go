@@ -39,7 +39,7 @@ func (h *Handler) startRequest(ctx context.Context, c *call, input history.Paylo
 	queue, reuse := c.query.queue(), c.query.replaced("replaceExisting")
 	once := strings.HasPrefix(c.route.pattern, startOnce)
 	if once {
-		keepOthers(reuse)
+		reuse.KeepOthers()
 	}
 	if c.query.err != nil {
 		return req, c.query.err
@@ -82,13 +82,6 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 func (q *query) timeout() time.Duration {
 	q.seconds("pollingInterval") // only checked: the leader reports the end
 	return q.seconds("timeout")
-}
-
-// keepOthers makes a policy use the existing run in each status in which it does not replace it.
-func keepOthers(policy leader.ReusePolicy) {
-	for _, s := range []history.Status{history.Pending, history.Running, history.Suspended, history.Completed, history.Failed, history.Canceled, history.Terminated} {
-		policy[s] = cmp.Or(policy[s], leader.KeepExisting)
-	}
 }
 
 // queue returns where a start needs a place, or nil.

@@ -25,11 +25,11 @@ func (m *Rooms) bindStarts(h api.Handlers) {
 		return api.Started{ID: req.Instance.ID, Run: a.Execution, Started: a.Started}, err
 	})
 	api.Bind(h, api.GetInstance, func(ctx context.Context, c api.Call, p api.OneInstance) (api.RunStatus, error) {
-		in, err := m.Runs.Status(ctx, api.StatusRequest{Instance: c.Instance(p.ID), Run: c.Run, Payloads: true})
+		in, err := m.Runs.Status(ctx, api.StatusRequest{Instance: c.Instance(p.ID), Run: c.Run, Payloads: !c.NoPayloads})
 		return in.RunStatus(), err
 	})
 	api.Bind(h, api.Wait, func(ctx context.Context, c api.Call, p api.WaitParams) (api.RunStatus, error) {
-		in, err := m.Runs.Wait(ctx, api.WaitRequest{Instance: c.Instance(p.ID), Run: c.Run, Ended: !p.UntilBegun, Payloads: true})
+		in, err := m.Runs.Wait(ctx, api.WaitRequest{Instance: c.Instance(p.ID), Run: c.Run, Ended: !p.UntilBegun, Payloads: !c.NoPayloads})
 		return in.RunStatus(), err
 	})
 	api.Bind(h, api.GetHistory, m.getHistory)
@@ -120,7 +120,7 @@ func (m *Rooms) getHistory(ctx context.Context, c api.Call, p api.HistoryParams)
 // finds them.
 func historyEvent(position int64, e history.Event) (out api.HistoryEvent, err error) {
 	out = api.HistoryEvent{Position: position, ID: e.ID, Time: e.Time.UTC(), Type: e.Body.Kind().String()}
-	body := reflect.ValueOf(e.Body).Elem()
+	body := reflect.Indirect(reflect.ValueOf(e.Body))
 	e.Body = api.WithoutPayloads(e.Body).(history.Body)
 	fields := eventjson.FieldsOf(e)
 	take := func(name, field string) api.Value {
