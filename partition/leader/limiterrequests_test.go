@@ -48,6 +48,26 @@ func TestOperatorsChangeRates(t *testing.T) {
 	grants("after a reset of the limiter", 20)
 }
 
+func TestCanaryChangesNoRates(t *testing.T) {
+	o, canary := newOwnerTest(t, perSecond(20), demandOf("", 0, 1)), history.Canary{Release: "v2", Percent: 10}
+	o.leader.loop.cfg.Hub = func(history.TaskHub) history.HubSettings { return history.HubSettings{Canary: canary} }
+	grants := func(when string, declared int64, rate int) {
+		t.Helper()
+		o.rates, o.declared = perSecond(declared), o.log.now
+		o.run(2 * time.Second)
+		o.granted = nil
+		o.run(10 * time.Second)
+		if o.checkWindows(rate, time.Second); len(o.granted) < 7*rate {
+			t.Errorf("%s: %d permits in 10 s, want %d a second", when, len(o.granted), rate)
+		}
+	}
+	grants("at the first use", 20, 20)
+	grants("lowered during a canary", 1, 20)
+	grants("raised during a canary", 50, 20)
+	canary = history.Canary{}
+	grants("after the canary", 50, 50)
+}
+
 func TestLoweredRateCountsEarlierPermits(t *testing.T) {
 	o := newOwnerTest(t, history.Rates{Calls: history.Quota{Amount: 20, Window: time.Minute}, Burst: 20}, demandOf("", 0, 1))
 	o.run(time.Second)

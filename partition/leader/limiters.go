@@ -129,7 +129,9 @@ func (ls *limiters) take(q *permitAsk) error {
 		return err
 	}
 	version := lim.Version
-	if lim.Declare(q.Rates, q.Declared, ls.now) {
+	// A call names no release, so other rates may be the canary's. They would apply to all runs.
+	mayBeCanary := q.Rates != lim.Declared && !lim.DeclaredAt.IsZero() && ls.cfg.Hub(q.Hub).Canary.IsSet()
+	if !mayBeCanary && lim.Declare(q.Rates, q.Declared, ls.now) {
 		partition.WriteLimiter(&ls.state, a, lim)
 	}
 	if lim.Version == 0 {

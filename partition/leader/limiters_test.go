@@ -40,15 +40,16 @@ func (g *ownerLog) Propose(batch []byte) (uint64, error) {
 // ownerTest drives the owner of one limiter. Each demand belongs to a partition that always wants more.
 type ownerTest struct {
 	*testing.T
-	log     *ownerLog
-	leader  *Leader
-	rates   history.Rates
-	demands []PermitDemand
-	askAt   []time.Time // zero: its call waits
-	number  uint64
-	granted []time.Time
-	byKey   map[string]int
-	last    PermitAnswer
+	log      *ownerLog
+	leader   *Leader
+	rates    history.Rates
+	declared time.Time
+	demands  []PermitDemand
+	askAt    []time.Time // zero: its call waits
+	number   uint64
+	granted  []time.Time
+	byKey    map[string]int
+	last     PermitAnswer
 }
 
 func newOwnerTest(t *testing.T, rates history.Rates, demands ...PermitDemand) *ownerTest {
@@ -58,7 +59,7 @@ func newOwnerTest(t *testing.T, rates history.Rates, demands ...PermitDemand) *o
 	}
 	t.Cleanup(func() { _ = db.Close() })
 	log := &ownerLog{db: db, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), delay: 5 * time.Millisecond}
-	o := &ownerTest{T: t, log: log, rates: rates, demands: demands, byKey: map[string]int{}}
+	o := &ownerTest{T: t, log: log, rates: rates, declared: time.Unix(1, 0), demands: demands, byKey: map[string]int{}}
 	o.failOver()
 	return o
 }
@@ -82,7 +83,7 @@ func (o *ownerTest) failOver() {
 
 func (o *ownerTest) call(from int) PermitCall {
 	o.number++
-	return PermitCall{Hub: "default", Limiter: "provider", From: uint32(from), Epoch: 1, Number: o.number, Rates: o.rates, Declared: time.Unix(1, 0)}
+	return PermitCall{Hub: "default", Limiter: "provider", From: uint32(from), Epoch: 1, Number: o.number, Rates: o.rates, Declared: o.declared}
 }
 
 func (o *ownerTest) run(d time.Duration) {
