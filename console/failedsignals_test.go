@@ -48,7 +48,7 @@ func TestDroppedEvents(t *testing.T) {
 		mux.Handle("/admin/flows/", console.New(c))
 		s := &site{t, c.InTaskHub("shop"), mux}
 		s.start("sender", `"nobody"`)
-		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "An event has found no open run")
+		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "An event was dropped")
 		list := s.ask("unhandled?hub=shop", nil)
 		s.expect(list, http.StatusOK, "no run had the ID")
 		link := regexp.MustCompile(`act\?([^"]*)">Dismiss…`).FindStringSubmatch(list.Body.String())

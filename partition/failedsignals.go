@@ -268,7 +268,7 @@ func (f *finder) findFailedSignals() error {
 		err := log.scanEntities(f.state, "", "", func(id history.InstanceID, of *failedEntity) (bool, error) {
 			left--
 			t := history.Trouble{
-				Kind: history.TroubleEvent, Title: "an event has found no open run", Detail: of.last, Count: of.count, AtLeast: left < 0, Oldest: of.oldest(), Example: id,
+				Kind: history.TroubleEvent, Title: "an event was dropped", Detail: of.last, Count: of.count, AtLeast: left < 0, Oldest: of.oldest(), Example: id,
 			}
 			if entity, _ := id.Entity(); id.IsEntity() {
 				t.Kind, t.Title, t.Name = history.TroubleSignal, fmt.Sprintf("a signal to entity %q has failed", entity), "@"+entity
