@@ -261,6 +261,68 @@ func TestBacklogKeepsItsPlaceInRaces(t *testing.T) {
 	}
 }
 
+// Another leader, and another process for the code, know only from the history which events an outcome has overtaken.
+func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
+	for name, m := range map[string]mailbox{
+		"First":     {Race: "First"},
+		"WaitUntil": {Race: "WaitUntil"},
+		"one each":  {Each: true, Prepare: true, Step: "two calls", Deadline: true, Listens: true},
+	} {
+		for _, onWorker := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", on a worker: ", onWorker), func(t *testing.T) {
+				bubble(t, func(t *testing.T, w *testCluster) {
+					m.Want, w.bindsNothing = 100, onWorker
+					nodes, worker := []string{"a", "b", "c"}, (*testGoWorker)(nil)
+					ref := w.openMailbox(m, 500, nodes...)
+					for round := range 3 {
+						if onWorker {
+							r := reprise.NewRegistry()
+							bindMail(r, "")
+							worker = w.goWorker(fmt.Sprint("w", round), "a", r)
+						}
+						if round == 2 {
+							break
+						}
+						leads, turns := "", 1+round
+						if m.Each { // each execution has a new history
+							turns = 1
+						}
+						for began := time.Now(); leads == ""; time.Sleep(mailStep / 10) { // simulated; a step takes ten rounds
+							leads = w.leaderIfOvertaken(ref, turns)
+							if time.Since(began) > 2*time.Minute {
+								t.Fatalf("no outcome has overtaken the letters; the run is %v", w.status(w.nodes["a"], ref).Status)
+							}
+						}
+						if onWorker {
+							worker.moveTo(nil)
+						}
+						w.crash(leads)
+						w.start(leads, len(nodes))
+						w.ready()
+					}
+					w.readsAllMail(ref, 8<<20)
+				})
+			})
+		}
+	}
+}
+
+// leaderIfOvertaken returns the leader of a run, if its history has at least so many turns that have overtaken events.
+func (w *testCluster) leaderIfOvertaken(ref leader.InstanceRef, turns int) string {
+	page, err := w.nodes["a"].History(w.within(time.Minute), leader.HistoryRequest{Instance: ref})
+	for _, e := range page.Events {
+		if note, _ := e.Note(); len(note.Overtaken) > 0 {
+			turns--
+		}
+	}
+	for name, n := range w.nodes {
+		if p, _ := n.Router.PartitionOf(ref); err == nil && turns <= 0 && n.Replicas.Leads(p) {
+			return name
+		}
+	}
+	return ""
+}
+
 // A deadline has overtaken the backlog. After a rewind the letters still come first.
 func TestOvertakenEventsAfterARewind(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
