@@ -392,7 +392,7 @@ func (n *Node) connect() {
 		Changed: &n.changed, Stopped: n.ctx.Done(),
 	})
 	n.warden = n.newWarden()
-	n.code.Warden = n.warden
+	n.code.Warden = n.warden.Turns
 	n.hosts = n.newHosts()
 	n.workerSpans = gateway.NewSpans(n.hosts.Gateway, n.hosts.Directory.Workers)
 	n.hosts.Dispatcher, n.hosts.Runner = activities.New(activities.Config{
@@ -417,7 +417,7 @@ func (n *Node) connect() {
 	n.permits = route.NewPermits(n.relay, n.router)
 	n.held = backups.NewHeld()
 	n.rooms = n.newRooms()
-	n.warden.Instances = n.rooms.Runs
+	n.warden.Turns.Instances = n.rooms.Runs
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
 		expect: n.cfg.BootstrapExpect, unanswered: n.gossip.Unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.rooms.Admin.Describe,

@@ -29,7 +29,7 @@ type Code struct {
 	entities   *executor.Entities
 	Registry   *reprise.Registry
 	Build      string                            // cluster.Config.Program, or else a hash of the executable
-	Warden     *suspects.Warden                  // nil until the node connects its parts
+	Warden     *suspects.TurnWarden              // nil until the node connects its parts
 	EntityCode string                            // see [local.NodeInfo]
 	Shapes     map[string]uint64                 // likewise
 	Inputs     history.Inputs                    // likewise

@@ -41,7 +41,7 @@ type cluster struct {
 	// Withheld reports whether a worker binds a name that has not passed preflight there.
 	Withheld func(history.Work) bool
 	// Warden holds code that ends its host. It may be nil.
-	Warden *suspects.Warden
+	Warden *suspects.TurnWarden
 	// Recovered is called when a worker answers again that was silent.
 	Recovered func()
 	// ReleaseOf identifies the release of the code on a Go worker, or else on a node.

@@ -49,7 +49,7 @@ type PreflightConfig struct {
 	Call    func(ctx context.Context, w *history.Worker, method workerconn.Method, body []byte) ([]byte, error)
 	Source  func(history.TaskHub) Source
 	Index   *Index
-	Warden  *suspects.Warden
+	Warden  *suspects.TurnWarden
 	Log     *slog.Logger
 }
 

@@ -11,7 +11,7 @@
 //
 // Activities and the other code, here called turns, differ in how they get to a trial. An attempt has a row, in which
 // its leader counts its level. The leader asks the warden for a place on the youngest node (admit.go, claims.go). A
-// turn has no row, and its instance may not be stored yet. So the warden wraps its run (runs.go), notes it in a file
+// turn has no row, and its instance may not be stored yet. So the [TurnWarden] wraps its run (runs.go), notes it in a file
 // (notes.go), and keeps its level in the table (turns.go).
 //
 // docs/internals/decisions/0046-suspects-in-shrinking-groups.md has the reasons.

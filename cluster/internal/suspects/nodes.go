@@ -125,7 +125,7 @@ func (w *Warden) Gone(id peer.NodeID) {
 	n.gone, n.closed = true, nil
 	if n.met && !n.stopping {
 		n.crashed = time.Now()
-		w.notes.want() // its work may come here next
+		w.Turns.notes.want() // its work may come here next
 	}
 	w.tellNews() // if only the connection was lost, its answer says so
 }
@@ -210,7 +210,7 @@ func (w *Warden) spreadNews() {
 			prune = idle.Of(w.cfg.Ctx).After(prunePause)
 			if w.table.prune() {
 				w.saveActivities()
-				w.reviewTurns()
+				w.Turns.wake()
 			}
 			continue
 		}
@@ -310,7 +310,7 @@ func (w *Warden) hear(from peer.NodeID, theirs news) {
 		w.wakeLeaders()
 	}
 	if turns {
-		w.reviewTurns()
+		w.Turns.wake()
 	}
 	w.clearAttempts(theirs.Passed)
 }

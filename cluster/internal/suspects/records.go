@@ -171,6 +171,19 @@ func (t *table) presentVersion() uint64 {
 	return t.version
 }
 
+// held returns the subjects that are held and fit: names first, and then by name and instance.
+func (t *table) held(fits func(subject) bool) (all []subject) {
+	for s, r := range t.all() {
+		if r.isHeld() && fits(s) {
+			all = append(all, s)
+		}
+	}
+	slices.SortFunc(all, func(a, b subject) int {
+		return cmp.Or(min(len(a.Instance), 1)-min(len(b.Instance), 1), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Hub, b.Hub), cmp.Compare(a.Instance, b.Instance))
+	})
+	return all
+}
+
 // change edits a record. edit returns false if there is nothing to change, and so does change.
 func (t *table) change(s subject, edit func(r *record, now time.Time) bool) bool {
 	t.mu.Lock()
@@ -248,7 +261,7 @@ func (w *Warden) change(s subject, edit func(r *record, now time.Time) bool) boo
 	if s.Kind != activityKind {
 		changed := w.table.change(s, edit)
 		if changed {
-			w.reviewTurns() // one death may change thousands, so that saves and tells them together
+			w.Turns.wake() // one death may change thousands, so that saves and tells them together
 		}
 		return changed
 	}

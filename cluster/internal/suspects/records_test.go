@@ -58,7 +58,7 @@ func TestRecordsAreBounded(t *testing.T) {
 			m.t.Fatal("it is not held")
 		}
 		for i := range maxRecords {
-			m.countDeath(note{Run: turnOf("h", fmt.Sprint(i)), Process: "x"})
+			m.Turns.countDeath(note{Run: turnOf("h", fmt.Sprint(i)), Process: "x"})
 		}
 		if n := len(m.table.all()); n > maxRecords || int(m.table.turns.Load()) != n || !m.table.get(culprit.subject).isHeld() {
 			m.t.Errorf("there are %d records", n)
@@ -70,7 +70,7 @@ func TestRecordsAreBounded(t *testing.T) {
 func TestNewsHasWhatANodeLacks(t *testing.T) {
 	withMachine(t, func(m *machine) {
 		m.hear("b", news{Process: 1})
-		m.countDeath(note{Run: turnOf("h", "1"), Process: "x"})
+		m.Turns.countDeath(note{Run: turnOf("h", "1"), Process: "x"})
 		want := func(records int) {
 			t.Helper()
 			n, _, to := m.newsFor("b", nil)
@@ -81,7 +81,7 @@ func TestNewsHasWhatANodeLacks(t *testing.T) {
 		}
 		want(2) // with the name
 		want(0)
-		m.countDeath(note{Run: turnOf("h", "2"), Process: "x"})
+		m.Turns.countDeath(note{Run: turnOf("h", "2"), Process: "x"})
 		want(1)
 		m.hear("b", news{Process: 2})
 		want(3)
@@ -112,7 +112,7 @@ func TestFilesOfRelease06Open(t *testing.T) {
 		running = `{"Program":"p","Kind":"turn","Name":"order","Hub":"h","Instance":"noted","Execution":"e","Process":"9","Alone":true}`
 	)
 	withMachine(t, func(m *machine) {
-		_, err := m.notes.file.Write([]byte(running))
+		_, err := m.Turns.notes.file.Write([]byte(running))
 		if err := errors.Join(err, lastwords.Save(m.disk, turnsFile, fmt.Appendf(nil, cases, 6, 7, 8)), lastwords.Save(m.disk, activitiesFile, []byte(names))); err != nil {
 			t.Fatal(err)
 		}

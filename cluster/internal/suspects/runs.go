@@ -16,7 +16,7 @@ type Host struct {
 	Node peer.NodeID
 	// GoWorker has died if the error of a call has a method WorkerDied.
 	GoWorker *history.Worker
-	// SDK stands for any worker of the Durable Task protocol. The caller reports deaths with [Warden.WorkerDied].
+	// SDK stands for any worker of the Durable Task protocol. The caller reports deaths with [TurnWarden.WorkerDied].
 	SDK bool
 }
 
@@ -30,16 +30,16 @@ func (s subject) onWorkers() bool {
 	return s.Program == sdkWorkers || strings.HasPrefix(s.Program, goWorkers)
 }
 
-func (w *Warden) programOf(h Host) string {
+func (t *TurnWarden) programOf(h Host) string {
 	switch {
 	case h.SDK:
 		return sdkWorkers
 	case h.GoWorker != nil:
 		return goWorkers + h.GoWorker.Go.Code
 	case h.Node != "":
-		return w.cfg.CodeOf(h.Node)
+		return t.cfg.CodeOf(h.Node)
 	}
-	return w.cfg.Code
+	return t.cfg.Code
 }
 
 // Run identifies a turn.
@@ -72,23 +72,23 @@ func OfOperations(req *leader.EntityRequest) Run {
 
 // Watches reports whether turns in this process must go through the warden. It costs two atomic loads. The methods of
 // this file allow a nil warden, which suspects nothing.
-func (w *Warden) Watches() bool {
-	return w != nil && (w.table.turns.Load() > 0 || w.notes.wanted.Load())
+func (t *TurnWarden) Watches() bool {
+	return t != nil && (t.table.turns.Load() > 0 || t.notes.wanted.Load())
 }
 
 // Knows reports whether there is a record against a turn or its name. It does not block.
-func (w *Warden) Knows(h Host, r Run) bool {
-	if !w.Watches() {
+func (t *TurnWarden) Knows(h Host, r Run) bool {
+	if !t.Watches() {
 		return false
 	}
-	r.Program = w.programOf(h)
-	return w.table.get(r.subject).Level > 0 || w.table.get(r.name()).Level > 0
+	r.Program = t.programOf(h)
+	return t.table.get(r.subject).Level > 0 || t.table.get(r.name()).Level > 0
 }
 
 // Episode calls run, which has a host run an episode, unless that may end the host's process. It may wait a moment for
 // other suspects. Errors: [leader.ErrEndsProcess], [leader.ErrSuspect], and those of run.
-func (w *Warden) Episode(ctx context.Context, h Host, req *leader.EpisodeRequest, run func() (history.Episode, error)) (e history.Episode, err error) {
-	err = w.guard(ctx, h, OfEpisode(req), func(bool) (partly bool, err error) {
+func (t *TurnWarden) Episode(ctx context.Context, h Host, req *leader.EpisodeRequest, run func() (history.Episode, error)) (e history.Episode, err error) {
+	err = t.guard(ctx, h, OfEpisode(req), func(bool) (partly bool, err error) {
 		e, err = run()
 		end := e.Completion()
 		return end != nil && end.Status == history.ContinuedAsNew, err
@@ -96,10 +96,10 @@ func (w *Warden) Episode(ctx context.Context, h Host, req *leader.EpisodeRequest
 	return e, err
 }
 
-// Operations is like [Warden.Episode]. A suspect gets only its first operation: so the ones before the culprit are
+// Operations is like [TurnWarden.Episode]. A suspect gets only its first operation: so the ones before the culprit are
 // recorded, and the culprit is the next one when the entity is held.
-func (w *Warden) Operations(ctx context.Context, h Host, req leader.EntityRequest, run func(context.Context, leader.EntityRequest) (history.Batch, error)) (b history.Batch, err error) {
-	err = w.guard(ctx, h, OfOperations(&req), func(onTrial bool) (partly bool, err error) {
+func (t *TurnWarden) Operations(ctx context.Context, h Host, req leader.EntityRequest, run func(context.Context, leader.EntityRequest) (history.Batch, error)) (b history.Batch, err error) {
+	err = t.guard(ctx, h, OfOperations(&req), func(onTrial bool) (partly bool, err error) {
 		asked := len(req.Operations)
 		if onTrial {
 			req.Operations = req.Operations[:min(asked, 1)]
@@ -110,48 +110,48 @@ func (w *Warden) Operations(ctx context.Context, h Host, req leader.EntityReques
 	return b, err
 }
 
-// Query is like [Warden.Episode], but waits for its trial until ctx is done. Its refusal is also [leader.ErrNoHandler].
-func (w *Warden) Query(ctx context.Context, h Host, q *leader.Inquiry, run func() (leader.QueryAnswer, error)) (a leader.QueryAnswer, err error) {
+// Query is like [TurnWarden.Episode], but waits for its trial until ctx is done. Its refusal is also [leader.ErrNoHandler].
+func (t *TurnWarden) Query(ctx context.Context, h Host, q *leader.Inquiry, run func() (leader.QueryAnswer, error)) (a leader.QueryAnswer, err error) {
 	r := OfEpisode(&q.Execution)
 	r.Kind, r.Query = queryKind, q.Query
-	err = w.guard(ctx, h, r, func(bool) (_ bool, err error) {
+	err = t.guard(ctx, h, r, func(bool) (_ bool, err error) {
 		a, err = run()
 		return false, err
 	})
 	return a, err
 }
 
-// Preflight is like [Warden.Query], for the check of all instances of a name. Only Go workers have a task hub.
-func (w *Warden) Preflight(ctx context.Context, h Host, hub history.TaskHub, name string, run func() error) error {
-	return w.guard(ctx, h, Run{subject: subject{Kind: preflightKind, Name: name, Hub: hub}}, func(bool) (bool, error) { return false, run() })
+// Preflight is like [TurnWarden.Query], for the check of all instances of a name. Only Go workers have a task hub.
+func (t *TurnWarden) Preflight(ctx context.Context, h Host, hub history.TaskHub, name string, run func() error) error {
+	return t.guard(ctx, h, Run{subject: subject{Kind: preflightKind, Name: name, Hub: hub}}, func(bool) (bool, error) { return false, run() })
 }
 
 // aftermathOfTurn is how long a turn stays on trial after it has returned. A goroutine that it has started may still panic.
 const aftermathOfTurn = 50 * time.Millisecond
 
 // guard runs a turn, on trial if it is a suspect, and draws the conclusions from its end.
-func (w *Warden) guard(ctx context.Context, h Host, r Run, run func(onTrial bool) (partly bool, err error)) error {
-	if w == nil {
+func (t *TurnWarden) guard(ctx context.Context, h Host, r Run, run func(onTrial bool) (partly bool, err error)) error {
+	if t == nil {
 		_, err := run(false)
 		return err
 	}
 	var a admission
 	var erase func()
-	if w.Watches() {
-		r.Program = w.programOf(h)
+	if t.Watches() {
+		r.Program = t.programOf(h)
 		var p *place
 		var err error
-		if a, p, err = w.awaitTurn(ctx, h, r); p != nil {
-			defer w.endTurnTrial(p)
+		if a, p, err = t.awaitTurn(ctx, h, r); p != nil {
+			defer t.warden.endTurnTrial(p)
 		}
 		if err != nil {
 			return err
 		}
 		if h == (Host{}) {
-			erase = w.notes.write(r, a.level)
+			erase = t.notes.write(r, a.level)
 		}
 	}
-	process := w.liveProcess(h.Node)
+	process := t.warden.liveProcess(h.Node)
 	partly, err := run(a.level > 0)
 	switch {
 	case erase == nil:
@@ -159,23 +159,23 @@ func (w *Warden) guard(ctx context.Context, h Host, r Run, run func(onTrial bool
 		time.Sleep(aftermathOfTurn) // see there
 		erase()
 	default:
-		w.notes.eraseSoon(erase)
+		t.notes.eraseSoon(erase)
 	}
 	if err == nil {
-		w.turnReturned(r, a, partly)
+		t.turnReturned(r, a, partly)
 		return nil
 	}
-	return w.turnFailed(ctx, h, process, note{Run: r, Level: a.level}, err)
+	return t.turnFailed(ctx, h, process, note{Run: r, Level: a.level}, err)
 }
 
 // turnFailed counts a death if the error of a turn shows one. Otherwise this node would give the code to one host after
 // the other. process is that of the host's node when the turn began. It returns the error for the leader.
-func (w *Warden) turnFailed(ctx context.Context, h Host, process uint64, n note, err error) error {
+func (t *TurnWarden) turnFailed(ctx context.Context, h Host, process uint64, n note, err error) error {
 	var died interface{ WorkerDied() }
 	switch {
 	case h.GoWorker != nil && errors.As(err, &died): // a process whose connections keep breaking counts once
 		n.Process, n.Where = h.GoWorker.Go.Process, "worker "+h.GoWorker.Name
-	case process != 0 && errors.Is(err, peer.ErrUnreachable) && ctx.Err() == nil && !w.stopsOnPurpose(h.Node):
+	case process != 0 && errors.Is(err, peer.ErrUnreachable) && ctx.Err() == nil && !t.warden.stopsOnPurpose(h.Node):
 		n.Process, n.Where = processID(process), "node "+string(h.Node)
 	case h.Node != "" && n.Kind == turnKind && errors.Is(err, leader.ErrEndsProcess):
 		// The wardens differ for a moment. Only this one wakes the instance after a pause, so only it may have it parked.
@@ -183,19 +183,19 @@ func (w *Warden) turnFailed(ctx context.Context, h Host, process uint64, n note,
 	default:
 		return err
 	}
-	n.Program = w.programOf(h)
-	w.countDeath(n)
+	n.Program = t.programOf(h)
+	t.countDeath(n)
 	return err
 }
 
 // WorkerDied reports that a worker of the Durable Task protocol has ended while it had a turn. id identifies its
 // process. WorkerDied returns true if the turn must go through the warden again before it is repeated. It does not block.
-func (w *Warden) WorkerDied(r Run, id, name string) (suspect bool) {
-	if w == nil {
+func (t *TurnWarden) WorkerDied(r Run, id, name string) (suspect bool) {
+	if t == nil {
 		return false
 	}
 	r.Program = sdkWorkers
-	level := w.levelOfTrial(r.subject)
-	w.countDeath(note{Run: r, Level: level, Process: id, Where: "worker " + name})
-	return level > 0 || w.table.get(r.subject).Level >= turnSuspect || w.table.get(r.name()).trialLevel(time.Now()) > 0
+	level := t.warden.levelOfTrial(r.subject)
+	t.countDeath(note{Run: r, Level: level, Process: id, Where: "worker " + name})
+	return level > 0 || t.table.get(r.subject).Level >= turnSuspect || t.table.get(r.name()).trialLevel(time.Now()) > 0
 }

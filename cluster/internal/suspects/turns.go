@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -38,7 +39,23 @@ const (
 	partsToPass = 64
 )
 
-// wait is what this process has seen of a subject since it was last suspected. The warden's mu guards it.
+// TurnWarden is the part of a [Warden] that turns go through. It does for them what a leader does for its attempts: it
+// counts their deaths, asks for their trials, and ends their holds. It is safe for concurrent use.
+type TurnWarden struct {
+	Instances Instances // set before the node runs
+
+	warden  *Warden
+	cfg     *Config
+	table   *table
+	notes   notes
+	changed chan struct{} // capacity 1: wakes [TurnWarden.review]
+
+	mu      sync.Mutex // guards the fields below
+	waits   map[subject]*wait
+	refused map[subject]bool // whose pauses have parked an instance
+}
+
+// wait is what this process has seen of a subject since it was last suspected. [TurnWarden].mu guards it.
 type wait struct {
 	suspected time.Time           // of the record
 	since     time.Time           // when it first wanted to run
@@ -47,11 +64,11 @@ type wait struct {
 }
 
 // waitOf returns the wait of a subject that wants to run. Call with mu held.
-func (w *Warden) waitOf(s subject, r record, now time.Time) *wait {
-	if old := w.waits[s]; old == nil || !old.suspected.Equal(r.Suspected) {
-		w.waits[s] = &wait{suspected: r.Suspected, since: now}
+func (t *TurnWarden) waitOf(s subject, r record, now time.Time) *wait {
+	if old := t.waits[s]; old == nil || !old.suspected.Equal(r.Suspected) {
+		t.waits[s] = &wait{suspected: r.Suspected, since: now}
 	}
-	return w.waits[s]
+	return t.waits[s]
 }
 
 // admission says how a turn may run, and what was known against it then.
@@ -60,15 +77,15 @@ type admission struct {
 	own, name record
 }
 
-// admitTurn decides how a turn may run now. Its errors are those of [Warden.Episode].
-func (w *Warden) admitTurn(r Run) (admission, error) {
-	if w.table.turns.Load() == 0 {
+// admitTurn decides how a turn may run now. Its errors are those of [TurnWarden.Episode].
+func (t *TurnWarden) admitTurn(r Run) (admission, error) {
+	if t.table.turns.Load() == 0 {
 		return admission{}, nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	a, now := admission{own: w.table.get(r.subject), name: w.table.get(r.name())}, time.Now()
-	if err := w.refusal(r, now); err != nil {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a, now := admission{own: t.table.get(r.subject), name: t.table.get(r.name())}, time.Now()
+	if err := t.refusal(r, now); err != nil {
 		if r.Kind == queryKind {
 			err = fmt.Errorf("%w now: %w", leader.ErrNoHandler, err)
 		}
@@ -76,13 +93,13 @@ func (w *Warden) admitTurn(r Run) (admission, error) {
 	}
 	var ready time.Time
 	if a.name.Level > 0 {
-		x := w.waitOf(r.name(), a.name, now)
+		x := t.waitOf(r.name(), a.name, now)
 		if a.level = a.name.trialLevel(now); a.level > 0 {
 			ready = x.since.Add(nameWait)
 		}
 	}
 	if a.own.Level > 0 {
-		x := w.waitOf(r.subject, a.own, now)
+		x := t.waitOf(r.subject, a.own, now)
 		if x.execution != r.Execution && x.parts == 0 { // a start that was sent again, and must be stored first
 			x.since, x.execution = now, r.Execution
 		}
@@ -113,15 +130,15 @@ func (r record) trialLevel(now time.Time) int {
 
 // refusal returns an error if a hold keeps a turn from running. It names no instance of another task hub. Call with
 // mu held.
-func (w *Warden) refusal(r Run, now time.Time) error {
+func (t *TurnWarden) refusal(r Run, now time.Time) error {
 	if r.Kind == queryKind { // it replays the same code
 		turn := r
 		turn.Kind, turn.Query = turnKind, ""
-		if err := w.refusal(turn, now); err != nil {
+		if err := t.refusal(turn, now); err != nil {
 			return err
 		}
 	}
-	if own := w.table.get(r.subject); own.pauses("", now) && own.Execution == r.Execution { // the ID may have been used again
+	if own := t.table.get(r.subject); own.pauses("", now) && own.Execution == r.Execution { // the ID may have been used again
 		code, ended := r.code(), "a process ended,"
 		if own.Operation != "" {
 			code = fmt.Sprintf("operation %q of %s", own.Operation, code)
@@ -129,12 +146,12 @@ func (w *Warden) refusal(r Run, now time.Time) error {
 		if len(own.Deaths) > 1 {
 			ended = fmt.Sprintf("%d processes ended, the last one", len(own.Deaths))
 		}
-		w.noteRefusal(r.subject)
+		t.noteRefusal(r.subject)
 		return fmt.Errorf("%w: %s was running when %s on %s; it is tried again at %s",
 			leader.ErrEndsProcess, code, ended, own.Where, own.Until.UTC().Format(time.RFC3339))
 	}
-	if name := w.table.get(r.name()); name.pauses("", now) {
-		w.noteRefusal(r.name())
+	if name := t.table.get(r.name()); name.pauses("", now) {
+		t.noteRefusal(r.name())
 		return fmt.Errorf("%w: %s has ended processes in %s, so all its instances wait; one is tried again at %s",
 			leader.ErrEndsProcess, r.code(), name.describeCulprits(r.Hub), name.Until.UTC().Format(time.RFC3339))
 	}
@@ -143,53 +160,53 @@ func (w *Warden) refusal(r Run, now time.Time) error {
 
 // turnReturned notes that a turn has run without harm. partly says that more of it follows at once. A turn says
 // nothing about deaths that were not known when it was admitted.
-func (w *Warden) turnReturned(r Run, a admission, partly bool) {
+func (t *TurnWarden) turnReturned(r Run, a admission, partly bool) {
 	if a.own.Level == 0 && a.name.Level == 0 {
 		return
 	}
 	unchanged := func(s subject, then record) bool {
-		return then.Level > 0 && w.table.get(s).Suspected.Equal(then.Suspected)
+		return then.Level > 0 && t.table.get(s).Suspected.Equal(then.Suspected)
 	}
 	now, name, own := time.Now(), unchanged(r.name(), a.name), unchanged(r.subject, a.own)
-	w.mu.Lock()
+	t.mu.Lock()
 	// Until nameWait is over, the culprits of the name may not have run yet.
-	calm := name && now.Sub(w.waitOf(r.name(), a.name, now).since) >= nameWait
+	calm := name && now.Sub(t.waitOf(r.name(), a.name, now).since) >= nameWait
 	if own && partly {
-		x := w.waitOf(r.subject, a.own, now)
+		x := t.waitOf(r.subject, a.own, now)
 		x.parts++
 		own = x.parts >= partsToPass
 	}
-	w.mu.Unlock()
+	t.mu.Unlock()
 	switch {
 	case calm, name && a.name.isHeld():
-		w.clearName(r.name(), a.name.isHeld())
+		t.warden.clearName(r.name(), a.name.isHeld())
 	case name && a.name.Instance != "": // not all its instances are culprits, so one death must hold none
-		w.change(r.name(), func(n *record, _ time.Time) bool {
+		t.warden.change(r.name(), func(n *record, _ time.Time) bool {
 			n.Level, n.Instance = min(n.Level, turnSuspect), ""
 			return !n.isHeld()
 		})
 	}
 	if own {
-		w.clearInstance(r.subject)
+		t.clearInstance(r.subject)
 	}
 }
 
 // clearInstance forgets all that is known against an instance.
-func (w *Warden) clearInstance(s subject) {
-	w.change(s, func(r *record, _ time.Time) bool {
+func (t *TurnWarden) clearInstance(s subject) {
+	t.warden.change(s, func(r *record, _ time.Time) bool {
 		had := r.Level > 0
 		*r = record{}
 		return had
 	})
-	w.forgive(s.name(), s.task())
+	t.warden.forgive(s.name(), s.task())
 }
 
 func (s subject) task() suspicion.Task { return suspicion.Task{Hub: s.Hub, Instance: s.Instance} }
 
 // countDeath raises the levels of a turn and of its name, because its process has died. As for an attempt, the new
 // level is one above that at which it ran. Only a death in a trial can hold it.
-func (w *Warden) countDeath(n note) {
-	if w.cfg.Dev {
+func (t *TurnWarden) countDeath(n note) {
+	if t.cfg.Dev {
 		return
 	}
 	first, most, logLevel := turnSuspect, suspicion.Alone, slog.LevelDebug // there may be thousands
@@ -199,10 +216,10 @@ func (w *Warden) countDeath(n note) {
 	if n.Level > 0 {
 		most, logLevel = suspicion.Held, slog.LevelWarn
 	}
-	log := w.cfg.Log.With("taskhub", string(n.Hub), "instance", string(n.Instance), "code", n.code())
+	log := t.cfg.Log.With("taskhub", string(n.Hub), "instance", string(n.Instance), "code", n.code())
 	var own record
 	var wasHeld bool
-	isNew := w.change(n.subject, func(r *record, now time.Time) bool {
+	isNew := t.warden.change(n.subject, func(r *record, now time.Time) bool {
 		if wasHeld = r.isHeld(); !r.raise(n.Process, max(first, n.Level+1), most, now) {
 			return false
 		}
@@ -218,7 +235,7 @@ func (w *Warden) countDeath(n note) {
 	if !isNew || own.Level < turnSuspect || n.Kind == preflightKind {
 		return
 	}
-	w.change(n.name(), func(r *record, now time.Time) bool {
+	t.warden.change(n.name(), func(r *record, now time.Time) bool {
 		if wasHeld && !r.isHeld() { // a known culprit says nothing new about its name
 			return false
 		}

@@ -63,7 +63,7 @@ func (m *machine) run(r Run, fatal bool) (onTrial bool, err error) {
 		var turn sync.WaitGroup
 		died := false
 		turn.Go(func() {
-			err = m.guard(m.t.Context(), Host{}, r, func(trial bool) (bool, error) {
+			err = m.Turns.guard(m.t.Context(), Host{}, r, func(trial bool) (bool, error) {
 				if onTrial, died = trial, fatal; fatal {
 					runtime.Goexit() // its note stays
 				}
@@ -121,7 +121,7 @@ func TestDeathJustAfterARunCounts(t *testing.T) {
 				m.t.Fatal(err)
 			}
 			time.Sleep(after)
-			if m.crash(); m.Knows(Host{}, r) != want {
+			if m.crash(); m.Turns.Knows(Host{}, r) != want {
 				m.t.Errorf("%v after the run, it is a suspect: %v", after, !want)
 			}
 		})
@@ -152,7 +152,7 @@ func TestManySuspectsOfOneNameEndFewProcesses(t *testing.T) {
 	withMachine(t, func(m *machine) {
 		const suspects = 100
 		for i := range suspects {
-			m.countDeath(note{Run: turnOf("h", fmt.Sprint(i)), Process: "x"})
+			m.Turns.countDeath(note{Run: turnOf("h", fmt.Sprint(i)), Process: "x"})
 		}
 		deaths := 0
 		for i := range suspects {
@@ -180,7 +180,7 @@ func TestSuccessClearsASuspect(t *testing.T) {
 		m.table.prune()
 		m.saveTurns()
 		m.BeginStop()
-		if err := m.Close(); err != nil || m.Watches() {
+		if err := m.Close(); err != nil || m.Turns.Watches() {
 			m.t.Errorf("it still watches: %v", err)
 		}
 		if files, err := m.disk.List(""); err != nil || len(files) > 0 {
@@ -194,7 +194,7 @@ func TestADeathCountsOnce(t *testing.T) {
 	withMachine(t, func(m *machine) {
 		r := turnOf("h", "culprit")
 		for range 3 {
-			m.countDeath(note{Run: r, Process: "x", Level: turnSuspect})
+			m.Turns.countDeath(note{Run: r, Process: "x", Level: turnSuspect})
 		}
 		if own, name := m.table.get(r.subject), m.table.get(r.name()); own.Level != suspicion.Alone || name.Level != 1 {
 			m.t.Errorf("%+v\n%+v", own, name)
@@ -205,12 +205,12 @@ func TestADeathCountsOnce(t *testing.T) {
 func TestTurnsAndAttemptsShareTheGround(t *testing.T) {
 	withMachine(t, func(m *machine) {
 		r, name := turnOf("h", "suspect"), activityName{Activity: "pay"}
-		m.countDeath(note{Run: r, Process: "x"})
+		m.Turns.countDeath(note{Run: r, Process: "x"})
 		attempt := func() bool {
 			return m.awaitPlace(context.Background(), &placeRequest{Name: name, Level: suspicion.Suspect, Own: suspicion.Suspect}, askTimeout) != nil
 		}
 		for err := leader.ErrSuspect; err != nil; time.Sleep(250 * time.Millisecond) { // the leader's rest
-			err = m.guard(m.t.Context(), Host{}, r, func(bool) (bool, error) {
+			err = m.Turns.guard(m.t.Context(), Host{}, r, func(bool) (bool, error) {
 				if attempt() {
 					m.t.Error("an attempt has got a place during the trial of a turn")
 				}

@@ -29,8 +29,8 @@ const (
 )
 
 // awaitTurn admits a turn, and waits for a place if it needs a trial. The caller must end a place, also after an error.
-func (w *Warden) awaitTurn(ctx context.Context, h Host, r Run) (a admission, p *place, err error) {
-	if a, err = w.admitTurn(r); err != nil || a.level == 0 {
+func (t *TurnWarden) awaitTurn(ctx context.Context, h Host, r Run) (a admission, p *place, err error) {
+	if a, err = t.admitTurn(r); err != nil || a.level == 0 {
 		return a, nil, err
 	}
 	req, timeout := &placeRequest{turn: r.subject, drain: turnDrain}, askTimeout
@@ -44,7 +44,7 @@ func (w *Warden) awaitTurn(ctx context.Context, h Host, r Run) (a admission, p *
 		timeout = turnAskTimeout
 	}
 	for p == nil {
-		switch p = w.awaitPlace(ctx, req, timeout); {
+		switch p = t.warden.awaitPlace(ctx, req, timeout); {
 		case p != nil:
 		case r.Kind == turnKind:
 			return a, nil, leader.ErrSuspect
@@ -52,11 +52,8 @@ func (w *Warden) awaitTurn(ctx context.Context, h Host, r Run) (a admission, p *
 			return a, nil, ctx.Err()
 		}
 	}
-	a, err = w.admitTurn(r) // the suspect before it may have ended a process, or cleared the name
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	p.Level, p.used, p.expires = a.level, true, time.Now().Add(longestTrial)
-	w.keepClosed(p)
+	a, err = t.admitTurn(r) // the suspect before it may have ended a process, or cleared the name
+	t.warden.beginTurnTrial(p, a.level)
 	return a, p, err
 }
 
@@ -70,6 +67,13 @@ func (g *ground) hasRoomForTurn(req *placeRequest, now time.Time) bool {
 		busy = busy || !p.isTurn()
 	}
 	return !busy || now.Sub(g.closedSince) >= req.drain
+}
+
+func (w *Warden) beginTurnTrial(p *place, level int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p.Level, p.used, p.expires = level, true, time.Now().Add(longestTrial)
+	w.keepClosed(p)
 }
 
 // keepClosed keeps the node closed until the place of a turn expires. Call with mu held.

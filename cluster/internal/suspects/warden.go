@@ -68,21 +68,20 @@ type Config struct {
 // Warden decides where and when the suspects of a node run. For attempts it implements [suspicion.Warden], and is the
 // [leader.Dispatcher] of its node's leaders, whose calls it passes on. It is safe for concurrent use.
 type Warden struct {
-	// These are set before the node runs. The nodes of Dispatcher have the labels of [Labels].
+	// Dispatcher is set before the node runs. Its nodes have the labels of [Labels].
 	leader.Dispatcher
-	Instances Instances
+
+	Turns *TurnWarden
 
 	cfg   Config
 	died  bool // the previous process of this node ended without a planned stop
 	table table
-	notes notes
 	// uncounted are the deaths that the previous process has left for [Warden.Introduce].
 	uncounted []note
 	changing  sync.Mutex // held from a change of an activity until it is saved
 	saving    sync.Mutex // held while a file of the table is written
 
-	news         chan struct{} // capacity 1: the others must hear of something
-	turnsChanged chan struct{} // capacity 1: wakes [Warden.review]
+	news chan struct{} // capacity 1: the others must hear of something
 	// anyClosed is set while a node may be closed; see [node].closed.
 	anyClosed atomic.Bool
 	anyClaims atomic.Bool   // likewise for [node].claims
@@ -96,8 +95,6 @@ type Warden struct {
 	asks     map[askKey]*ask
 	grounds  map[scope]*ground
 	passed   []leader.AttemptID // that have outlived their trials here, until the others are told
-	waits    map[subject]*wait
-	refused  map[subject]bool // whose pauses have parked an instance
 }
 
 var _ suspicion.Warden = (*Warden)(nil)
@@ -112,18 +109,19 @@ const recently = 10 * time.Minute
 func New(cfg Config) *Warden {
 	now := time.Now()
 	w := &Warden{
-		cfg: cfg, died: markServing(cfg), table: table{rows: make(map[subject]row)}, news: make(chan struct{}, 1), turnsChanged: make(chan struct{}, 1),
+		cfg: cfg, died: markServing(cfg), table: table{rows: make(map[subject]row)}, news: make(chan struct{}, 1),
 		nodes: map[peer.NodeID]*node{cfg.Self: {process: cfg.Process, program: cfg.Program, started: now, closed: make(map[scope]time.Time)}},
-		asks:  make(map[askKey]*ask), grounds: make(map[scope]*ground), waits: make(map[subject]*wait), refused: make(map[subject]bool),
+		asks:  make(map[askKey]*ask), grounds: make(map[scope]*ground),
 	}
+	w.Turns = &TurnWarden{warden: w, cfg: &w.cfg, table: &w.table, changed: make(chan struct{}, 1), waits: make(map[subject]*wait), refused: make(map[subject]bool)}
 	w.load(now)
-	running := w.notes.open(cfg)
+	running := w.Turns.notes.open(cfg)
 	if !w.died {
 		return w
 	}
 	cfg.Log.Warn("the previous process of this node ended without a stop", "suspects", len(running))
 	w.uncounted = append(w.uncounted, running...)
-	w.notes.want()
+	w.Turns.notes.want()
 	w.nodes[cfg.Self].crashed = now
 	w.ground("").settled = now.Add(settleTime)
 	for s, r := range w.table.all() {
@@ -154,7 +152,7 @@ func (w *Warden) Introduce(ctx context.Context, known *layout.Layout) {
 		w.greetAll(ctx, nodes) // first, because a change of an outdated record would replace what they know
 	}
 	for _, n := range w.uncounted {
-		w.countDeath(n)
+		w.Turns.countDeath(n)
 	}
 	if w.saveTurns(); len(w.uncounted) > 0 {
 		w.greetAll(ctx, nodes)
@@ -165,14 +163,14 @@ func (w *Warden) Introduce(ctx context.Context, known *layout.Layout) {
 // Start tells the other nodes the news, and ends holds, until the node stops. The membership must have started.
 func (w *Warden) Start() {
 	w.cfg.Tasks.Go(w.spreadNews)
-	w.cfg.Tasks.Go(w.review)
+	w.cfg.Tasks.Go(w.Turns.review)
 	if w.table.turns.Load() > 0 {
-		w.reviewTurns()
+		w.Turns.wake()
 	}
 }
 
 // Close ends the notes. Call it when no turn runs any more.
-func (w *Warden) Close() error { return w.notes.close() }
+func (w *Warden) Close() error { return w.Turns.notes.close() }
 
 func (w *Warden) scopeOf(work history.Work) scope {
 	if w.cfg.InGo(work) {

@@ -60,7 +60,7 @@ type Config struct {
 	Restarted   bool
 	PartitionOf func(history.Slot) uint32
 	// Warden holds episodes and operations that end one worker after the other. It may be nil.
-	Warden *suspects.Warden
+	Warden *suspects.TurnWarden
 	RPC    *rpc.Endpoint
 	Log    *slog.Logger
 	// Memory is the budget of the node. The zero value has no limits.
