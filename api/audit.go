@@ -27,6 +27,8 @@ func Audited(request, answer any) Subject {
 var forAudit = Conversion{
 	Payload: func(history.Payload) history.Payload { return nil },
 	Failure: func(f *history.Failure) *history.Failure { return &history.Failure{Type: f.Type, Code: f.Code} },
+
+	dropsReasons: true, // that of a termination is the output of its run
 }
 
 func (s *Subject) changeIn(request any) (string, error) {

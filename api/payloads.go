@@ -21,6 +21,8 @@ type Conversion struct {
 	Failure func(*history.Failure) *history.Failure
 	// Omits is set in [Omission]. It also removes the parts of payloads that stand in texts.
 	Omits bool
+	// dropsReasons leaves out each [Reason]. Otherwise it stays as it is.
+	dropsReasons bool
 }
 
 // Omission leaves all payloads out, the fields with the tag payload:"part", and the inputs that the report of a mismatch
@@ -62,7 +64,8 @@ func HasPlain(message any) (found bool) {
 }
 
 var (
-	payloadTypes = []reflect.Type{reflect.TypeFor[Value](), reflect.TypeFor[history.Payload]()}
+	payloadTypes = []reflect.Type{reflect.TypeFor[Value](), reflect.TypeFor[history.Payload](), reasonType}
+	reasonType   = reflect.TypeFor[Reason]()
 	failureType  = reflect.TypeFor[*history.Failure]()
 )
 
@@ -70,7 +73,7 @@ var (
 func (c Conversion) apply(v reflect.Value) reflect.Value {
 	t := v.Type()
 	switch {
-	case !c.Omits && !hasPayloads(t) || v.IsZero():
+	case !c.Omits && !hasPayloads(t) || v.IsZero() || t == reasonType && !c.dropsReasons:
 		return v
 	case slices.Contains(payloadTypes, t):
 		return reflect.ValueOf(c.Payload(v.Bytes())).Convert(t)

@@ -60,3 +60,15 @@ func TestSomeRequestsAlsoTakeEntities(t *testing.T) {
 		t.Errorf("the ID becomes %q", got)
 	}
 }
+
+func TestOutcomesStayOutOfTheAuditLog(t *testing.T) {
+	terminate := TerminateParams{ID: "i", Reason: Reason(`"secret"`)}
+	for _, request := range []any{terminate, ResolveParams{Failure: &history.Failure{Message: "secret"}}} {
+		if got := Audited(request, nil).Change; strings.Contains(got, "secret") {
+			t.Errorf("the record has %s", got)
+		}
+	}
+	if HasPlain(terminate) || !reflect.DeepEqual(Readable(terminate), terminate) {
+		t.Error("a reason is no payload, and needs no key")
+	}
+}

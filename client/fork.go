@@ -3,16 +3,12 @@ package client
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // Forked is what [Client.ForkWith] has started.
-type Forked struct {
-	ID history.InstanceID
-	// Event is the position of the last event that the fork has from the other orchestration.
-	Event int
-}
+type Forked = api.Forked
 
 // ForkOptions are the options of [Client.ForkWith].
 type ForkOptions struct {
@@ -49,15 +45,5 @@ type ForkOptions struct {
 //   - A rewind of the fork goes back no further than to where the fork began.
 //   - Only the current execution can be forked, and the copied history can have at most 32 MiB as stored.
 func (c *Client) ForkWith(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (Forked, error) {
-	fork := o.ID
-	if fork == "" {
-		fork = history.InstanceID(newID())
-	}
-	req := &reprisev1.ForkInstanceRequest{InstanceId: string(id), Event: int64(event), NewInstanceId: string(fork), Undone: string(o.Undone)}
-	what := c.changes(fork, "fork", "fork %q at event %d", id, event)
-	m, err := ask(ctx, c, what, reprisev1.NewForkServiceClient, reprisev1.ForkServiceClient.ForkInstance, req)
-	if err != nil {
-		return Forked{}, err
-	}
-	return Forked{ID: history.InstanceID(m.GetInstanceId()), Event: int(m.GetEvent())}, nil
+	return Do(ctx, c, api.Fork, api.ForkParams{ID: id, Event: int64(event), NewID: o.ID, Undone: o.Undone})
 }

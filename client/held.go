@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -11,9 +11,7 @@ import (
 // runs a few seconds later. If it ends a process again, it is held again. The error is [ErrStale] if the instance is
 // not held.
 func (c *Client) RetryHeld(ctx context.Context, id history.InstanceID) error {
-	what := c.changes(id, "retry", "retry %q", id)
-	req := &reprisev1.RetryActivityRequest{InstanceId: string(id), TaskId: history.NoID}
-	_, err := ask(ctx, c, what, reprisev1.NewRepairServiceClient, reprisev1.RepairServiceClient.RetryActivity, req)
+	_, err := Do(ctx, c, api.RetryActivity, api.TaskParams{ID: id})
 	return err
 }
 

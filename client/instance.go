@@ -3,10 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -14,65 +14,7 @@ import (
 )
 
 // Instance describes an instance of an orchestration.
-type Instance struct {
-	ID             history.InstanceID
-	Execution      history.ExecutionID
-	Name           string
-	Version        string
-	Status         history.Status
-	Created        time.Time
-	Updated        time.Time
-	Completed      time.Time // when it ended; zero if it has not
-	ScheduledStart time.Time
-	Input          history.Payload
-	Output         history.Payload
-	CustomStatus   history.Payload
-	Failure        *history.Failure
-	Tags           map[string]string
-	// Parent is the orchestration that waits for this one, or the entity that is told its end; empty if
-	// there is neither.
-	Parent history.InstanceID
-	// Queue is the queue in which it needs a place, and QueueKey its key there; empty if there is none.
-	Queue    string
-	QueueKey string
-
-	// The fields below are set only by [Client.Status] and [Client.Watch].
-
-	// HistoryEvents is the number of events in the history of the current execution.
-	HistoryEvents int64
-	// Earlier are the executions before the current one whose histories the task hub keeps, oldest first.
-	Earlier []history.EarlierExecution
-	// Causes say why the instance stands still. Waiting has the same as text for people.
-	Causes  []history.Cause
-	Waiting []string
-	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
-	Untaken []history.Untaken
-	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
-	ToCheck []history.StepToCheck
-	// KeptForCheck is set if the orchestration has ended, and retention leaves it because of these steps.
-	KeptForCheck bool
-	// Release names the release of your code that ran the orchestrator last; empty if it has no name. OtherReleases have
-	// run its activities, its children or earlier turns: the last 16, oldest first.
-	Release       string
-	OtherReleases []string
-	// Parked is why the instance cannot continue until something changes, such as the code
-	// on the nodes. It is empty if the instance can continue.
-	Parked string
-	// Deadline is when the cluster cancels the orchestration if it has not ended; zero if
-	// there is no deadline.
-	Deadline time.Time
-	// CancelRequested is when a client or the parent canceled the orchestration; zero if
-	// that has not happened, or if the orchestration has ended. One that has completed anyway keeps it.
-	CancelRequested time.Time
-	CancelReason    string
-	// Suspended is when the instance was suspended, for SuspendReason; zero if it is not suspended.
-	Suspended     time.Time
-	SuspendReason string
-	// OnWorker is set if workers of the Durable Task protocol run the execution. Until it ends, Workers names up to
-	// 10 connected ones that can continue it.
-	OnWorker bool
-	Workers  []string
-}
+type Instance = api.RunStatus
 
 func instanceFromWire(m *durabletask.OrchestrationState) Instance {
 	return Instance{

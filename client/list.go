@@ -2,14 +2,10 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"iter"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/tagfilter"
-	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Filter selects orchestrations. An orchestration must fit every field that is set; the zero value
@@ -46,32 +42,25 @@ const (
 // yet. The rest of the answer is right.
 var ErrIncomplete = api.Errorf(api.CodeUnavailable, "the cluster still lists the orchestrations of an older release; try again in some minutes")
 
-// Page is a part of a list.
-type Page struct {
-	Instances []Instance
-	// Cursor asks for the next page; see [WithCursor]. It is empty on the last page. Other pages can be
-	// short or empty, too.
-	Cursor string
-	// Incomplete is set as long as [ErrIncomplete] says.
-	Incomplete bool
-}
+// Page is a part of a list. Its Cursor is for [WithCursor]. It is Incomplete as long as [ErrIncomplete] says.
+type Page = api.InstanceList
 
 // ListOption configures [Client.List] and [Client.ListPage].
-type ListOption func(*reprisev1.ListInstancesRequest)
+type ListOption func(*api.ListParams)
 
 // WithPayloads makes the list include inputs, outputs and custom statuses.
 func WithPayloads() ListOption {
-	return func(r *reprisev1.ListInstancesRequest) { r.Payloads = true }
+	return func(r *api.ListParams) { r.Payloads = true }
 }
 
 // WithPageSize bounds how many instances a page has. A page has at most 1,000.
 func WithPageSize(n int) ListOption {
-	return func(r *reprisev1.ListInstancesRequest) { r.Limit = int32(min(max(n, 0), 1000)) }
+	return func(r *api.ListParams) { r.Limit = n }
 }
 
 // WithCursor continues behind an earlier page. The filter must be the same; only its times may differ.
 func WithCursor(cursor string) ListOption {
-	return func(r *reprisev1.ListInstancesRequest) { r.Cursor = cursor }
+	return func(r *api.ListParams) { r.Cursor = cursor }
 }
 
 // List yields the orchestrations that fit a filter, newest first. An orchestration that fits from the
@@ -106,24 +95,11 @@ func (c *Client) List(ctx context.Context, f Filter, opts ...ListOption) iter.Se
 // ListPage returns a page of the orchestrations that fit a filter, newest first. It has everything that
 // was acknowledged before the call.
 func (c *Client) ListPage(ctx context.Context, f Filter, opts ...ListOption) (Page, error) {
-	if err := checkFilter(f); err != nil {
-		return Page{}, err
-	}
-	req := &reprisev1.ListInstancesRequest{Filter: wire.FromFilter(f)}
+	p := api.ListParams{Filter: f}
 	for _, opt := range opts {
-		opt(req)
+		opt(&p)
 	}
-	what := c.general("list", "list orchestrations")
-	what.long = true
-	m, err := ask(ctx, c, what, reprisev1.NewListServiceClient, reprisev1.ListServiceClient.ListInstances, req)
-	if err != nil {
-		return Page{}, err
-	}
-	page := Page{Cursor: m.GetCursor(), Incomplete: m.GetIncomplete()}
-	for _, in := range m.GetInstances() {
-		page.Instances = append(page.Instances, detailFromWire(in))
-	}
-	return page, nil
+	return Do(ctx, c, api.ListInstances, p)
 }
 
 // Count returns how many orchestrations fit a filter. The error may be [ErrIncomplete]; then there are at
@@ -137,23 +113,9 @@ func (c *Client) Count(ctx context.Context, f Filter) (int64, error) {
 // [history.Status]; by cause, they have the form of [Filter].WaitsFor, and by failure that of
 // [Filter].Failure. The error may be [ErrIncomplete] together with the counts.
 func (c *Client) CountBy(ctx context.Context, f Filter, by GroupBy) (map[string]int64, error) {
-	what := c.general("count", "count orchestrations")
-	what.long = true
-	if err := checkFilter(f); err != nil {
-		return nil, err
-	}
-	req := &reprisev1.CountInstancesRequest{Filter: wire.FromFilter(f), By: string(by)}
-	m, err := ask(ctx, c, what, reprisev1.NewListServiceClient, reprisev1.ListServiceClient.CountInstances, req)
-	if err == nil && m.GetIncomplete() {
+	counts, err := Do(ctx, c, api.CountInstances, api.CountParams{Filter: f, By: by})
+	if err == nil && counts.Incomplete {
 		err = ErrIncomplete
 	}
-	return m.GetGroups(), err
-}
-
-// checkFilter finds a bad condition on a tag without a call.
-func checkFilter(f Filter) error {
-	if _, err := tagfilter.Matcher(f.Where); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	return nil
+	return counts.Groups, err
 }

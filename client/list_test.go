@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// listNode is the part of a fakeNode that lists orchestrations.
+// listNode is the part of a fakeNode that lists orchestrations as a node of release 0.6 does.
 type listNode struct {
 	reprisev1.UnimplementedListServiceServer
 	lists []*reprisev1.ListInstancesRequest
@@ -44,7 +44,7 @@ func TestList(t *testing.T) {
 	}
 	n := &fakeNode{listNode: listNode{pages: []*reprisev1.ListInstancesResponse{page("1", "a", "b"), page("2"), page("", "c")}}}
 	c := connect(t, []*fakeNode{n})
-	filter := Filter{Status: []history.Status{history.Failed}, Created: Period{From: time.Unix(7, 0)}}
+	filter := Filter{Status: []history.Status{history.Failed}, Name: "order"}
 	var got []history.InstanceID
 	var last error
 	for in, err := range c.List(t.Context(), filter, WithPageSize(2), WithPayloads()) {
@@ -57,11 +57,16 @@ func TestList(t *testing.T) {
 	}
 	for _, m := range n.lists {
 		f := m.GetFilter()
-		if len(f.GetStatus()) != 1 || f.GetCreated().GetFrom().AsTime().Unix() != 7 || f.GetCreated().GetTo() != nil || m.GetLimit() != 2 || !m.GetPayloads() {
+		if len(f.GetStatus()) != 1 || f.GetName() != "order" || m.GetLimit() != 2 || !m.GetPayloads() {
 			t.Errorf("asked for %v", m)
 		}
 	}
 	if total, err := c.Count(t.Context(), filter); total != 4 || !errors.Is(err, ErrIncomplete) {
 		t.Errorf("counted %d, %v", total, err)
+	}
+	filter.Created.From = time.Unix(7, 0) // the older message would drop it
+	_, listErr := c.ListPage(t.Context(), filter)
+	if _, err := c.Count(t.Context(), filter); !errors.Is(err, ErrNotSupported) || !errors.Is(listErr, ErrNotSupported) {
+		t.Errorf("with another condition: %v and %v", listErr, err)
 	}
 }

@@ -3,18 +3,18 @@ package client
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
 // PurgeOption configures [Client.Purge].
-type PurgeOption func(*durabletask.PurgeInstancesRequest)
+type PurgeOption func(*api.PurgeParams)
 
 // WithChildren also purges the sub-orchestrations that the instance has started, at any depth. Those that
 // have not ended stay, with all below them. So do detached ones. It includes those of the runs that the
 // instance has replaced, and those whose parent is gone.
 func WithChildren() PurgeOption {
-	return func(r *durabletask.PurgeInstancesRequest) { r.Recursive = true }
+	return func(r *api.PurgeParams) { r.Recursive = true }
 }
 
 // Purge deletes an instance that has ended, with its history and everything that is remembered of it. It
@@ -30,16 +30,12 @@ func WithChildren() PurgeOption {
 // outbox stays for its seven days to stop duplicates, but it contains no instance ID and no payload. The files of the
 // nodes keep the deleted data for a while; see [Client.CompactNode].
 func (c *Client) Purge(ctx context.Context, id history.InstanceID, opts ...PurgeOption) (int, error) {
-	req := &durabletask.PurgeInstancesRequest{
-		Request: &durabletask.PurgeInstancesRequest_InstanceId{InstanceId: string(id)}, Strict: true,
-	}
+	p := api.PurgeParams{ID: id}
 	for _, opt := range opts {
-		opt(req)
+		opt(&p)
 	}
-	what := c.changes(id, "purge", "purge %q", id)
-	what.long = req.Recursive
-	answer, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.PurgeInstances, req)
-	return int(answer.GetDeletedInstanceCount()), err
+	purged, err := Do(ctx, c, api.Purge, p)
+	return int(purged.Count), err
 }
 
 // Purge deletes the instance, which must have ended; see [Client.Purge].

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // RetryNow lets the next attempt of a pending activity begin now, and not after its back-off. It
@@ -18,9 +17,7 @@ import (
 // prints after #. The error is [ErrStale] if the activity is not in a back-off; its text says what
 // the activity does instead.
 func (c *Client) RetryNow(ctx context.Context, id history.InstanceID, task int32) error {
-	what := c.changes(id, "retry", "retry activity %d of %q", task, id)
-	req := &reprisev1.RetryActivityRequest{InstanceId: string(id), TaskId: task}
-	_, err := ask(ctx, c, what, reprisev1.NewRepairServiceClient, reprisev1.RepairServiceClient.RetryActivity, req)
+	_, err := Do(ctx, c, api.RetryActivity, api.TaskParams{ID: id, Task: &task})
 	return err
 }
 
@@ -50,20 +47,13 @@ func ResolveFailed(ctx context.Context, c *Client, id history.InstanceID, task i
 
 // Resolve is like the function [Resolve], with an encoded result.
 func (c *Client) Resolve(ctx context.Context, id history.InstanceID, task int32, result history.Payload) error {
-	return c.resolve(ctx, id, &reprisev1.ResolveActivityRequest{InstanceId: string(id), TaskId: task, Result: wire.FromPayload(result)})
+	_, err := Do(ctx, c, api.ResolveActivity, api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(result)})
+	return err
 }
 
 // ResolveFailed is like the function [ResolveFailed], with an encoded failure.
 func (c *Client) ResolveFailed(ctx context.Context, id history.InstanceID, task int32, failure *history.Failure) error {
-	return c.resolve(ctx, id, &reprisev1.ResolveActivityRequest{InstanceId: string(id), TaskId: task, Failure: wire.FromFailure(failure)})
-}
-
-func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *reprisev1.ResolveActivityRequest) error {
-	what := c.changes(id, "resolve", "resolve activity %d of %q", req.GetTaskId(), id)
-	if req.GetTaskId() == history.NoID {
-		what = c.changes(id, "resolve", "resolve %q", id)
-	}
-	_, err := ask(ctx, c, what, reprisev1.NewRepairServiceClient, reprisev1.RepairServiceClient.ResolveActivity, req)
+	_, err := Do(ctx, c, api.ResolveActivity, api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Failure: failure})
 	return err
 }
 
@@ -75,8 +65,7 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 // LetFail returns when the request is committed. The error is [ErrStale] if the instance is not parked for one
 // of these reasons.
 func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
-	what := c.changes(id, "let-fail", "let %q fail", id)
-	_, err := ask(ctx, c, what, reprisev1.NewParkedServiceClient, reprisev1.ParkedServiceClient.LetFail, &reprisev1.LetFailRequest{InstanceId: string(id)})
+	_, err := Do(ctx, c, api.LetFail, api.AnyInstance{ID: id})
 	return err
 }
 
@@ -86,8 +75,5 @@ func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
 // The earlier executions that were kept for these steps are deleted. If no step is left, retention treats the run like
 // any other.
 func (c *Client) DismissChecks(ctx context.Context, id history.InstanceID, until time.Time) error {
-	what := c.changes(id, "dismiss", "dismiss steps to check of %q", id)
-	req := &reprisev1.DismissFailedSignalsRequest{InstanceId: string(id), Until: wire.FromTime(until), Checks: true}
-	_, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.DismissFailedSignals, req)
-	return err
+	return c.dismiss(ctx, id, history.UnhandledCheck, until)
 }

@@ -3,9 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Rewind lets an orchestration that has failed run on from before its failure. Results stay. The
@@ -32,9 +31,7 @@ type RewindOptions struct {
 // RewindWith is [Client.Rewind] with a choice for undone steps, and with decisions. An instance that still claims its
 // steps after a rewind gets the decisions, and is tried again. [Client.Preview] has the plan, also of a refusal.
 func (c *Client) RewindWith(ctx context.Context, id history.InstanceID, o RewindOptions) error {
-	req := &durabletask.RewindInstanceRequest{InstanceId: string(id), Reason: wire.FromText(o.Reason), Undone: string(o.Undone), Guard: wire.FromGuard(o.Guard)}
-	what := c.changes(id, "rewind", "rewind %q", id)
-	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.RewindInstance, req)
+	_, err := Do(ctx, c, api.Rewind, api.RewindParams{ID: id, Reason: o.Reason, Undone: o.Undone, Guard: o.Guard})
 	return err
 }
 

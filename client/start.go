@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -215,9 +216,6 @@ func coversChildren(opts []FamilyOption) bool {
 //
 // With filters, "reprise terminate" begins only at open instances.
 func (c *Client) Terminate(ctx context.Context, id history.InstanceID, reason history.Payload, opts ...FamilyOption) error {
-	req := &durabletask.TerminateRequest{InstanceId: string(id), Output: wire.FromPayload(reason), Recursive: coversChildren(opts)}
-	what := c.changes(id, "terminate", "terminate %q", id)
-	what.long = req.Recursive // it walks a tree
-	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.TerminateInstance, req)
+	_, err := Do(ctx, c, api.Terminate, api.TerminateParams{ID: id, Reason: api.Reason(reason), WithoutChildren: !coversChildren(opts)})
 	return err
 }

@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // Suspend keeps the code of an instance from running until [Client.Resume]. When it returns, the
@@ -24,9 +22,7 @@ import (
 // A termination works at once. A cancellation or a timeout of the run waits for Resume, because only the code can
 // clean up; if the code has not begun, the instance ends at once. ScheduleToClose of its activities keeps counting.
 func (c *Client) Suspend(ctx context.Context, id history.InstanceID, reason string, opts ...FamilyOption) error {
-	what := c.changes(id, "suspend", "suspend %q", id)
-	req := &durabletask.SuspendRequest{InstanceId: string(id), Reason: wire.FromText(reason), WithoutChildren: !coversChildren(opts)}
-	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.SuspendInstance, req)
+	_, err := Do(ctx, c, api.Suspend, api.SuspendParams{ID: id, Reason: reason, WithoutChildren: !coversChildren(opts)})
 	return err
 }
 
@@ -37,37 +33,20 @@ func (c *Client) Suspend(ctx context.Context, id history.InstanceID, reason stri
 // Resume ends only the instance's own suspension, also for the sub-orchestrations that this covers. Each
 // instance waits until no suspension covers it. The error is [ErrRefused] if only that of an ancestor does.
 func (c *Client) Resume(ctx context.Context, id history.InstanceID, reason string) error {
-	what := c.changes(id, "resume", "resume %q", id)
-	req := &durabletask.ResumeRequest{InstanceId: string(id), Reason: wire.FromText(reason)}
-	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.ResumeInstance, req)
+	_, err := Do(ctx, c, api.Resume, api.ReasonParams{ID: id, Reason: reason})
 	return err
 }
 
 // RestartOption configures [Client.Restart].
-type RestartOption func(*restart)
-
-type restart struct {
-	*durabletask.RestartInstanceRequest
-	allowed bool
-}
+type RestartOption func(*api.RestartParams)
 
 // AllowRepeats accepts that a restart repeats all steps, also those that have had their effect. Each restart needs it.
-func AllowRepeats() RestartOption { return func(r *restart) { r.allowed = true } }
-
-// errRepeats refuses a restart. option is how a caller accepts it.
-func errRepeats(option string) error {
-	return &callError{"a restart runs all steps again, also those that have had their effect; rewind a failed run instead, or pass client." + option, ErrRefused}
-}
+func AllowRepeats() RestartOption { return func(p *api.RestartParams) { p.AllowRepeats = true } }
 
 // AsNew restarts an instance under another ID, and leaves the old one as it is, live or ended. An
 // empty ID becomes a random one.
 func AsNew(id history.InstanceID) RestartOption {
-	return func(r *restart) {
-		if id == "" {
-			id = history.InstanceID(newID())
-		}
-		r.RestartWithNewInstanceId, r.NewInstanceId = true, string(id)
-	}
+	return func(p *api.RestartParams) { p.NewID, p.RandomID = id, id == "" }
 }
 
 // Restart starts an instance again: with the same name, version, input, tags and timeout, and without
@@ -82,16 +61,12 @@ func AsNew(id history.InstanceID) RestartOption {
 // The error is [ErrRefused] if the instance has not ended and would be replaced, [ErrExists] if
 // the ID of AsNew is in use, and [ErrNotFound] if there is no such instance.
 func (c *Client) Restart(ctx context.Context, id history.InstanceID, opts ...RestartOption) (history.InstanceID, error) {
-	req := &durabletask.RestartInstanceRequest{InstanceId: string(id)}
-	r := restart{RestartInstanceRequest: req}
+	p := api.RestartParams{ID: id}
 	for _, opt := range opts {
-		opt(&r)
+		opt(&p)
 	}
-	if !r.allowed {
-		return "", fmt.Errorf("restart %q: %w", id, errRepeats("AllowRepeats()"))
-	}
-	m, err := ask(ctx, c, c.changes(id, "restart", "restart %q", id), durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.RestartInstance, req)
-	return history.InstanceID(m.GetInstanceId()), err
+	started, err := Do(ctx, c, api.Restart, p)
+	return started.ID, err
 }
 
 // Suspend suspends the instance; see [Client.Suspend].

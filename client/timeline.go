@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/timeline"
 )
 
@@ -20,10 +19,7 @@ func (c *Client) Timeline(ctx context.Context, id history.InstanceID, q timeline
 
 // TimelineOf is [Client.Timeline] for the current execution, or for one of [Instance].Earlier.
 func (c *Client) TimelineOf(ctx context.Context, id history.InstanceID, execution history.ExecutionID, q timeline.Query) (timeline.Timeline, error) {
-	what := c.reads(id, "timeline", "read timeline of %q", id)
-	req := &reprisev1.GetTimelineRequest{InstanceId: string(id), From: int64(q.From), To: int64(q.To), ExecutionId: string(execution)}
-	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetTimeline, req)
-	t := wire.Timeline(m)
+	t, err := Do(ctx, c, api.GetTimeline, api.TimelineParams{ID: id, Execution: execution, Query: q})
 	for i := range t.Rows {
 		showLastError(&t.Rows[i])
 	}
@@ -55,13 +51,8 @@ func (c *Client) HistoryLines(ctx context.Context, id history.InstanceID, q time
 
 // HistoryLinesOf is [Client.HistoryLines] for the current execution, or for one of [Instance].Earlier.
 func (c *Client) HistoryLinesOf(ctx context.Context, id history.InstanceID, execution history.ExecutionID, q timeline.LineQuery) (timeline.Lines, error) {
-	what := c.reads(id, "history", "read history of %q", id)
-	req := &reprisev1.GetHistoryLinesRequest{
-		InstanceId: string(id), From: int64(q.From), Limit: int64(q.Limit), Match: strings.ToValidUTF8(q.Match, "?"), Failures: q.Failures,
-		ExecutionId: string(execution),
-	}
-	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetHistoryLines, req)
-	page := wire.Lines(m)
+	q.Match = strings.ToValidUTF8(q.Match, "?")
+	page, err := Do(ctx, c, api.GetHistoryLines, api.HistoryLinesParams{ID: id, Execution: execution, LineQuery: q})
 	if err == nil && c.decrypts != nil && (q.Match != "" || slices.ContainsFunc(page.Lines, isEncrypted)) {
 		return c.decryptedLines(ctx, id, execution, q)
 	}

@@ -3,9 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/why"
 )
 
@@ -25,10 +24,7 @@ import (
 // children that would be rewound would fail again. If the plans take more than four seconds to read, it says so,
 // and advises a dry run instead.
 func (c *Client) Why(ctx context.Context, id history.InstanceID) (why.Answer, error) {
-	what := c.reads(id, "why", "explain %q", id)
-	what.long = true
-	m, err := ask(ctx, c, what, reprisev1.NewWhyServiceClient, reprisev1.WhyServiceClient.Why, &reprisev1.WhyRequest{InstanceId: string(id)})
-	answer := wire.Why(m)
+	answer, err := Do(ctx, c, api.Why, api.AnyInstance{ID: id})
 	c.openAnswer(ctx, id, &answer)
 	return answer, err
 }

@@ -28,7 +28,6 @@ type (
 	ForkRequest          = manage.ForkRequest
 	TaskHub              = api.TaskHub
 	JobRequest           = manage.JobRequest
-	Job                  = manage.Job
 	InstancesQuery       = manage.InstancesQuery
 	InstancesList        = manage.InstancesList
 	CountQuery           = manage.CountQuery

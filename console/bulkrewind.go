@@ -1,17 +1,13 @@
 package console
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
-
-// maxCheckedRewinds is how many plans a dialog sums up.
-const maxCheckedRewinds = 1000
 
 // decides reports whether a job only gives decisions to runs that were rewound already.
 func decides(action history.Action, f history.Filter) bool {
@@ -27,24 +23,21 @@ func bulkVerb(action history.Action, f history.Filter) string {
 }
 
 // showRewinds completes the dialog of a bulk rewind with the sum of the plans.
-func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, change history.Change, total int64) error {
-	n, err := bulkrewind.Count(ctx, v.client, f, change, maxCheckedRewinds)
-	if err != nil {
-		return err
-	}
+func (p *plan) showRewinds(v *visit, job api.JobPreview, change history.Change) {
+	n, partly := job.Rewinds, job.Matched > job.Rewinds.Checked
 	t := newPlanTable(v)
 	p.Rewind.Table, p.Rewind.Decided, t.Summed, t.More = t, v.decided(n.Unused), true, n.MoreSteps
 	for _, g := range n.Steps {
 		t.add(planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}, parked: n.Parked})
 	}
-	p.sayIf(total > maxCheckedRewinds, "The numbers below are those of the newest %s.", number(n.Checked))
+	p.sayIf(partly, "The numbers below are those of the newest %s.", number(n.Checked))
 	for _, d := range change.Guard.Decisions {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("“%s”: %s", d.Step, choiceTexts[d.Choice].effect))
 	}
-	if decides(change.Action, f) {
+	if decides(change.Action, job.Filter) {
 		t.Urgent = len(p.Rewind.Decided) == 0
 		p.askForDecision()
-		return nil
+		return
 	}
 	p.sayIf(n.WithParent > 0, "The job leaves %s of them to the rewinds of their parents. Check afterwards which are still failed.", number(n.WithParent))
 	p.sayIf(n.Uncancels > 0, "%s would forget a cancellation, and do the rest of the work.", count(n.Uncancels, "instance"))
@@ -52,7 +45,7 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
 		p.sayIf(o != history.ObjectionUndone, "Refused for %s: %s", count(n.Objections[o], "instance"), objectionText(o))
 	}
-	if n.Undone > 0 || total > maxCheckedRewinds {
+	if n.Undone > 0 || partly {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("A saga has undone steps in %s of them. The rewind is refused for %s of these. %s",
 			number(n.Undone), number(n.Refused), p.offerUndone(v, change.Undone, true)))
 	}
@@ -60,7 +53,6 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 	if n.NeedRepeats > 0 {
 		p.offerRepeats(v, change.Undone)
 	}
-	return nil
 }
 
 func (p *plan) sayIf(wanted bool, format string, args ...any) {

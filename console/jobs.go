@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
@@ -60,10 +61,13 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		fitting.Completed.To = time.Now()
 		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
-	n, err := v.client.Count(ctx, fitting)
+	job, err := client.Do(ctx, v.client, api.PreviewJob, api.JobPreviewParams{
+		JobParams: api.JobParams{Filter: fitting, Change: change, AnyNumber: true, AllowRepeats: true},
+	})
 	if err != nil {
 		return nil, err
 	}
+	n := job.Matched
 	p.Subject, p.Seen = count(n, "instance"), fmt.Sprint(n)
 	p.Consequences = []string{
 		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), actions.Of(change.Action).Effect,
@@ -84,10 +88,11 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		}
 		p.Consequences = slices.Insert(p.Consequences, 1, describeFailures(failures)...)
 	}
-	if change.Action == history.Rewind {
-		if err := p.showRewinds(ctx, v, fitting, change, n); err != nil {
-			return nil, err
-		}
+	if job.Rewinds != nil {
+		p.showRewinds(v, job, change)
+	}
+	if job.Skipped > 0 {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("The job skips %s of them, which are not parked for a panic.", number(job.Skipped)))
 	}
 	if n == 0 {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)

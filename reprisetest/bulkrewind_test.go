@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 // changesAll runs a job and what follows from it, and checks how many instances are done, skipped and failed.
@@ -83,7 +82,7 @@ func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 				t.Errorf("%d plans, the first %+v, with %q", len(job.Plans), p, job.Failures[0])
 			}
 			change.Undone = history.RedoUndone
-			n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, change, 0)
+			n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, change)
 			if err != nil || n.Checked != 2*orders || n.WithParent != orders || n.Objected != 0 || n.Refused != 0 {
 				t.Errorf("dry run: %+v, %v", n, err)
 			}
@@ -138,11 +137,11 @@ func TestDecisionsInBulk(t *testing.T) {
 					t.Errorf("refusals: %v, %v", refusals, err)
 				}
 			}
-			n, err := bulkrewind.Count(t.Context(), w.Client(), filter, guarded, 0)
+			n, err := sumRewinds(t.Context(), w.Client(), filter, guarded)
 			if err != nil || n.MayPark != 1 || n.Steps[0].Name != kioskNumber.Name() || !slices.Contains(n.Steps[0].Choices, history.Ignore) {
 				t.Errorf("dry run: %+v, %v", n, err)
 			}
-			if n, err := bulkrewind.Count(t.Context(), w.Client(), filter, decided, 0); err != nil || n.MayPark != 0 || len(n.Unused) > 0 {
+			if n, err := sumRewinds(t.Context(), w.Client(), filter, decided); err != nil || n.MayPark != 0 || len(n.Unused) > 0 {
 				t.Errorf("dry run with the decision: %+v, %v", n, err)
 			}
 			if job := w.changesAll(filter, decided, 1, 0, 0); !reflect.DeepEqual(job.Change, decided) {
@@ -169,7 +168,7 @@ func TestLongPlanStandsForAChildThatStaysFailed(t *testing.T) {
 		}, "gift", "ship")
 		w.fails(kioskOrder, strings.TrimSpace(strings.Repeat("pack ", history.MaxPlannedSteps)))
 		rewind := client.Change{Action: history.Rewind}
-		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, rewind, 0); err != nil || n.Checked != 2 || n.WithParent != 1 {
+		if n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, rewind); err != nil || n.Checked != 2 || n.WithParent != 1 {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
 		w.changesAll(client.Filter{}, rewind, 1, 1, 0)

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 // sellLot holds two deposits, and sells an hour later.
@@ -42,9 +42,9 @@ func (w *kiosk) withdraws(root reprise.Orchestrator[reprise.None, reprise.None],
 	w.breaks()
 }
 
-func (w *kiosk) dryRunOfAll(change client.Change) bulkrewind.Result {
+func (w *kiosk) dryRunOfAll(change client.Change) api.RewindSummary {
 	w.t.Helper()
-	n, err := bulkrewind.Count(w.t.Context(), w.Client(), client.Filter{}, change, 0)
+	n, err := sumRewinds(w.t.Context(), w.Client(), client.Filter{}, change)
 	if err != nil {
 		w.t.Fatal(err)
 	}

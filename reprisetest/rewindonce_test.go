@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 func TestRewindSendsNoCallTwice(t *testing.T) {
@@ -73,7 +72,7 @@ func TestChildAloneDoesNotShipWhatWasRefunded(t *testing.T) {
 		}
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, client.Change{Action: history.Rewind}, 0); err != nil || n.Checked != 3 || n.Undone != 2 || n.Refused != 2 || n.NeedRepeats != 0 {
+		if n, err := sumRewinds(t.Context(), w.Client(), client.Filter{}, client.Change{Action: history.Rewind}); err != nil || n.Checked != 3 || n.Undone != 2 || n.Refused != 2 || n.NeedRepeats != 0 {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
 		w.ends("back", rewind("back", ""), history.Completed, "-pay")

@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/reprisetest"
 	"github.com/reprise-run/reprise/timeline"
 )
@@ -395,7 +394,7 @@ func TestRemovedStepsStayVisible(t *testing.T) {
 			t.Errorf("why: %+v, %v", answer, err)
 		}
 		for choice, refused := range map[history.Undone]int64{"": 1, history.RedoUndone: 0} {
-			if n, err := bulkrewind.Count(ctx, c, client.Filter{}, client.Change{Action: history.Rewind, Undone: choice}, 0); err != nil || n.Checked != 1 || n.Undone != 1 || n.Refused != refused || n.NeedRepeats != 0 {
+			if n, err := sumRewinds(ctx, c, client.Filter{}, client.Change{Action: history.Rewind, Undone: choice}); err != nil || n.Checked != 1 || n.Undone != 1 || n.Refused != refused || n.NeedRepeats != 0 {
 				t.Errorf("dry run with %q: %+v, %v", choice, n, err)
 			}
 		}

@@ -735,115 +735,6 @@ func (x *OrchestrationState) GetQueueKey() string {
 	return ""
 }
 
-// RewindGuard has the decisions for a rewind. It exists only in Reprise. A rewind without it is guarded, too, except
-// on a node of release 0.6. So send an empty one while a cluster is being upgraded.
-type RewindGuard struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// from is the number or the name of the failed step or expired wait to which the run goes back. It may be empty.
-	From          string          `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	Decisions     []*StepDecision `protobuf:"bytes,2,rep,name=decisions,proto3" json:"decisions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RewindGuard) Reset() {
-	*x = RewindGuard{}
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RewindGuard) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RewindGuard) ProtoMessage() {}
-
-func (x *RewindGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RewindGuard.ProtoReflect.Descriptor instead.
-func (*RewindGuard) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_common_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *RewindGuard) GetFrom() string {
-	if x != nil {
-		return x.From
-	}
-	return ""
-}
-
-func (x *RewindGuard) GetDecisions() []*StepDecision {
-	if x != nil {
-		return x.Decisions
-	}
-	return nil
-}
-
-// StepDecision is what an operator has chosen for all steps with a name, or for one with a number. It exists only in Reprise.
-type StepDecision struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// choice is run-again, keep-failure, keep-result or ignore.
-	Choice        string `protobuf:"bytes,1,opt,name=choice,proto3" json:"choice,omitempty"`
-	Step          string `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StepDecision) Reset() {
-	*x = StepDecision{}
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StepDecision) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StepDecision) ProtoMessage() {}
-
-func (x *StepDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StepDecision.ProtoReflect.Descriptor instead.
-func (*StepDecision) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_common_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *StepDecision) GetChoice() string {
-	if x != nil {
-		return x.Choice
-	}
-	return ""
-}
-
-func (x *StepDecision) GetStep() string {
-	if x != nil {
-		return x.Step
-	}
-	return ""
-}
-
 // Limits say how many runs the queue admits. 0: no limit.
 type QueueEntry_Limits struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -859,7 +750,7 @@ type QueueEntry_Limits struct {
 
 func (x *QueueEntry_Limits) Reset() {
 	*x = QueueEntry_Limits{}
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[10]
+	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +762,7 @@ func (x *QueueEntry_Limits) String() string {
 func (*QueueEntry_Limits) ProtoMessage() {}
 
 func (x *QueueEntry_Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[10]
+	mi := &file_reprise_durabletask_v1_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,13 +885,7 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\tqueue_key\x18҆\x03 \x01(\tR\bqueueKey\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"e\n" +
-	"\vRewindGuard\x12\x12\n" +
-	"\x04from\x18\x01 \x01(\tR\x04from\x12B\n" +
-	"\tdecisions\x18\x02 \x03(\v2$.reprise.durabletask.v1.StepDecisionR\tdecisions\":\n" +
-	"\fStepDecision\x12\x16\n" +
-	"\x06choice\x18\x01 \x01(\tR\x06choice\x12\x12\n" +
-	"\x04step\x18\x02 \x01(\tR\x04step*\xb5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xb5\x02\n" +
 	"\x13OrchestrationStatus\x12 \n" +
 	"\x1cORCHESTRATION_STATUS_RUNNING\x10\x00\x12\"\n" +
 	"\x1eORCHESTRATION_STATUS_COMPLETED\x10\x01\x12)\n" +
@@ -1024,7 +909,7 @@ func file_reprise_durabletask_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_reprise_durabletask_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_reprise_durabletask_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_reprise_durabletask_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_reprise_durabletask_v1_common_proto_goTypes = []any{
 	(OrchestrationStatus)(0),       // 0: reprise.durabletask.v1.OrchestrationStatus
 	(*OrchestrationInstance)(nil),  // 1: reprise.durabletask.v1.OrchestrationInstance
@@ -1034,49 +919,46 @@ var file_reprise_durabletask_v1_common_proto_goTypes = []any{
 	(*ParentInstanceInfo)(nil),     // 5: reprise.durabletask.v1.ParentInstanceInfo
 	(*TraceContext)(nil),           // 6: reprise.durabletask.v1.TraceContext
 	(*OrchestrationState)(nil),     // 7: reprise.durabletask.v1.OrchestrationState
-	(*RewindGuard)(nil),            // 8: reprise.durabletask.v1.RewindGuard
-	(*StepDecision)(nil),           // 9: reprise.durabletask.v1.StepDecision
-	nil,                            // 10: reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry
-	(*QueueEntry_Limits)(nil),      // 11: reprise.durabletask.v1.QueueEntry.Limits
-	nil,                            // 12: reprise.durabletask.v1.OrchestrationState.TagsEntry
-	(*wrapperspb.StringValue)(nil), // 13: google.protobuf.StringValue
-	(*wrapperspb.BytesValue)(nil),  // 14: google.protobuf.BytesValue
-	(*timestamppb.Timestamp)(nil),  // 15: google.protobuf.Timestamp
-	(*structpb.Value)(nil),         // 16: google.protobuf.Value
+	nil,                            // 8: reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry
+	(*QueueEntry_Limits)(nil),      // 9: reprise.durabletask.v1.QueueEntry.Limits
+	nil,                            // 10: reprise.durabletask.v1.OrchestrationState.TagsEntry
+	(*wrapperspb.StringValue)(nil), // 11: google.protobuf.StringValue
+	(*wrapperspb.BytesValue)(nil),  // 12: google.protobuf.BytesValue
+	(*timestamppb.Timestamp)(nil),  // 13: google.protobuf.Timestamp
+	(*structpb.Value)(nil),         // 14: google.protobuf.Value
 }
 var file_reprise_durabletask_v1_common_proto_depIdxs = []int32{
-	13, // 0: reprise.durabletask.v1.OrchestrationInstance.execution_id:type_name -> google.protobuf.StringValue
-	13, // 1: reprise.durabletask.v1.TaskFailureDetails.stack_trace:type_name -> google.protobuf.StringValue
+	11, // 0: reprise.durabletask.v1.OrchestrationInstance.execution_id:type_name -> google.protobuf.StringValue
+	11, // 1: reprise.durabletask.v1.TaskFailureDetails.stack_trace:type_name -> google.protobuf.StringValue
 	2,  // 2: reprise.durabletask.v1.TaskFailureDetails.inner_failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	10, // 3: reprise.durabletask.v1.TaskFailureDetails.properties:type_name -> reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry
-	14, // 4: reprise.durabletask.v1.TaskFailureDetails.data:type_name -> google.protobuf.BytesValue
+	8,  // 3: reprise.durabletask.v1.TaskFailureDetails.properties:type_name -> reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry
+	12, // 4: reprise.durabletask.v1.TaskFailureDetails.data:type_name -> google.protobuf.BytesValue
 	2,  // 5: reprise.durabletask.v1.TaskFailureDetails.more_inner_failures:type_name -> reprise.durabletask.v1.TaskFailureDetails
 	4,  // 6: reprise.durabletask.v1.TaskFailureDetails.activity:type_name -> reprise.durabletask.v1.FailedActivity
-	11, // 7: reprise.durabletask.v1.QueueEntry.limits:type_name -> reprise.durabletask.v1.QueueEntry.Limits
-	13, // 8: reprise.durabletask.v1.ParentInstanceInfo.name:type_name -> google.protobuf.StringValue
-	13, // 9: reprise.durabletask.v1.ParentInstanceInfo.version:type_name -> google.protobuf.StringValue
+	9,  // 7: reprise.durabletask.v1.QueueEntry.limits:type_name -> reprise.durabletask.v1.QueueEntry.Limits
+	11, // 8: reprise.durabletask.v1.ParentInstanceInfo.name:type_name -> google.protobuf.StringValue
+	11, // 9: reprise.durabletask.v1.ParentInstanceInfo.version:type_name -> google.protobuf.StringValue
 	1,  // 10: reprise.durabletask.v1.ParentInstanceInfo.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
-	13, // 11: reprise.durabletask.v1.TraceContext.trace_state:type_name -> google.protobuf.StringValue
-	13, // 12: reprise.durabletask.v1.OrchestrationState.version:type_name -> google.protobuf.StringValue
+	11, // 11: reprise.durabletask.v1.TraceContext.trace_state:type_name -> google.protobuf.StringValue
+	11, // 12: reprise.durabletask.v1.OrchestrationState.version:type_name -> google.protobuf.StringValue
 	0,  // 13: reprise.durabletask.v1.OrchestrationState.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	15, // 14: reprise.durabletask.v1.OrchestrationState.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
-	15, // 15: reprise.durabletask.v1.OrchestrationState.created_timestamp:type_name -> google.protobuf.Timestamp
-	15, // 16: reprise.durabletask.v1.OrchestrationState.last_updated_timestamp:type_name -> google.protobuf.Timestamp
-	14, // 17: reprise.durabletask.v1.OrchestrationState.input:type_name -> google.protobuf.BytesValue
-	14, // 18: reprise.durabletask.v1.OrchestrationState.output:type_name -> google.protobuf.BytesValue
-	14, // 19: reprise.durabletask.v1.OrchestrationState.custom_status:type_name -> google.protobuf.BytesValue
+	13, // 14: reprise.durabletask.v1.OrchestrationState.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
+	13, // 15: reprise.durabletask.v1.OrchestrationState.created_timestamp:type_name -> google.protobuf.Timestamp
+	13, // 16: reprise.durabletask.v1.OrchestrationState.last_updated_timestamp:type_name -> google.protobuf.Timestamp
+	12, // 17: reprise.durabletask.v1.OrchestrationState.input:type_name -> google.protobuf.BytesValue
+	12, // 18: reprise.durabletask.v1.OrchestrationState.output:type_name -> google.protobuf.BytesValue
+	12, // 19: reprise.durabletask.v1.OrchestrationState.custom_status:type_name -> google.protobuf.BytesValue
 	2,  // 20: reprise.durabletask.v1.OrchestrationState.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	13, // 21: reprise.durabletask.v1.OrchestrationState.execution_id:type_name -> google.protobuf.StringValue
-	15, // 22: reprise.durabletask.v1.OrchestrationState.completed_timestamp:type_name -> google.protobuf.Timestamp
-	13, // 23: reprise.durabletask.v1.OrchestrationState.parent_instance_id:type_name -> google.protobuf.StringValue
-	12, // 24: reprise.durabletask.v1.OrchestrationState.tags:type_name -> reprise.durabletask.v1.OrchestrationState.TagsEntry
-	9,  // 25: reprise.durabletask.v1.RewindGuard.decisions:type_name -> reprise.durabletask.v1.StepDecision
-	16, // 26: reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry.value:type_name -> google.protobuf.Value
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	11, // 21: reprise.durabletask.v1.OrchestrationState.execution_id:type_name -> google.protobuf.StringValue
+	13, // 22: reprise.durabletask.v1.OrchestrationState.completed_timestamp:type_name -> google.protobuf.Timestamp
+	11, // 23: reprise.durabletask.v1.OrchestrationState.parent_instance_id:type_name -> google.protobuf.StringValue
+	10, // 24: reprise.durabletask.v1.OrchestrationState.tags:type_name -> reprise.durabletask.v1.OrchestrationState.TagsEntry
+	14, // 25: reprise.durabletask.v1.TaskFailureDetails.PropertiesEntry.value:type_name -> google.protobuf.Value
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_common_proto_init() }
@@ -1090,7 +972,7 @@ func file_reprise_durabletask_v1_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_durabletask_v1_common_proto_rawDesc), len(file_reprise_durabletask_v1_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,8 +19,8 @@ var old = map[string]bool{"OrchestrationIdReusePolicy 2": true}
 
 // ourMessages are not in the protocol.
 var ourMessages = map[string]bool{"RetryPolicy": true, "TaskCanceledEvent": true, "TaskCancelRequestedEvent": true, "TimerCanceledEvent": true, "SubOrchestrationInstanceCanceledEvent": true, "LocalTaskRunEvent": true, "ExecutionCancelRequestedEvent": true, "PatchAppliedEvent": true, "UpdateRequestedEvent": true, "UpdateCompletedEvent": true, "TaskOptions": true, "EntityOperationCanceledEvent": true, "FailedActivity": true, "KeptChild": true, "ActionNote": true,
-	"AwaitedStep": true, "RewindGuard": true, "StepDecision": true,
-	"QueueEntry": true, "Limits": true, "TaskLimiter": true, "PlaceReleasedEvent": true, "PlaceRequestedEvent": true, "PlaceGrantedEvent": true}
+	"AwaitedStep": true,
+	"QueueEntry":  true, "Limits": true, "TaskLimiter": true, "PlaceReleasedEvent": true, "PlaceRequestedEvent": true, "PlaceGrantedEvent": true}
 
 // TestFieldsAreThoseOfTheProtocol compares each message that we declare with the
 // table of the protocol's fields.

@@ -621,15 +621,13 @@ func (x *RaiseEventRequest) GetTags() map[string]string {
 	return nil
 }
 
-// SuspendRequest suspends an instance.
+// SuspendRequest suspends an instance with its sub-orchestrations.
 type SuspendRequest struct {
-	state      protoimpl.MessageState  `protogen:"open.v1"`
-	InstanceId string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Reason     *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Reprise only: its sub-orchestrations run on. Otherwise they are suspended with it.
-	WithoutChildren bool `protobuf:"varint,50001,opt,name=without_children,json=withoutChildren,proto3" json:"without_children,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	InstanceId    string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Reason        *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SuspendRequest) Reset() {
@@ -674,13 +672,6 @@ func (x *SuspendRequest) GetReason() *wrapperspb.StringValue {
 		return x.Reason
 	}
 	return nil
-}
-
-func (x *SuspendRequest) GetWithoutChildren() bool {
-	if x != nil {
-		return x.WithoutChildren
-	}
-	return false
 }
 
 // ResumeRequest resumes a suspended instance.
@@ -743,8 +734,8 @@ type RewindInstanceRequest struct {
 	Reason     *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Reprise only: redo or keep, for steps that a saga has undone. Empty: refuse.
 	Undone string `protobuf:"bytes,50001,opt,name=undone,proto3" json:"undone,omitempty"`
-	// Reprise only: the decisions of an operator.
-	Guard         *RewindGuard `protobuf:"bytes,50002,opt,name=guard,proto3" json:"guard,omitempty"`
+	// Reprise only: the decisions that a client of release 0.6 sends. Nodes refuse them.
+	Guard         []byte `protobuf:"bytes,50002,opt,name=guard,proto3,oneof" json:"guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,7 +791,7 @@ func (x *RewindInstanceRequest) GetUndone() string {
 	return ""
 }
 
-func (x *RewindInstanceRequest) GetGuard() *RewindGuard {
+func (x *RewindInstanceRequest) GetGuard() []byte {
 	if x != nil {
 		return x.Guard
 	}
@@ -2439,22 +2430,22 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\x04tags\x18ӆ\x03 \x03(\v23.reprise.durabletask.v1.RaiseEventRequest.TagsEntryR\x04tags\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
 	"\x0eSuspendRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
-	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\x12+\n" +
-	"\x10without_children\x18ц\x03 \x01(\bR\x0fwithoutChildren\"f\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"f\n" +
 	"\rResumeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
-	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"\xc5\x01\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"\xaf\x01\n" +
 	"\x15RewindInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
 	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\x12\x18\n" +
-	"\x06undone\x18ц\x03 \x01(\tR\x06undone\x12;\n" +
-	"\x05guard\x18҆\x03 \x01(\v2#.reprise.durabletask.v1.RewindGuardR\x05guard\"\xa3\x01\n" +
+	"\x06undone\x18ц\x03 \x01(\tR\x06undone\x12\x1b\n" +
+	"\x05guard\x18҆\x03 \x01(\fH\x00R\x05guard\x88\x01\x01B\b\n" +
+	"\x06_guard\"\xa3\x01\n" +
 	"\x16RestartInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12>\n" +
@@ -2633,10 +2624,9 @@ var file_reprise_durabletask_v1_management_proto_goTypes = []any{
 	(*QueueEntry)(nil),             // 43: reprise.durabletask.v1.QueueEntry
 	(OrchestrationStatus)(0),       // 44: reprise.durabletask.v1.OrchestrationStatus
 	(*OrchestrationState)(nil),     // 45: reprise.durabletask.v1.OrchestrationState
-	(*RewindGuard)(nil),            // 46: reprise.durabletask.v1.RewindGuard
-	(*wrapperspb.BoolValue)(nil),   // 47: google.protobuf.BoolValue
-	(*HistoryEvent)(nil),           // 48: reprise.durabletask.v1.HistoryEvent
-	(*wrapperspb.Int32Value)(nil),  // 49: google.protobuf.Int32Value
+	(*wrapperspb.BoolValue)(nil),   // 46: google.protobuf.BoolValue
+	(*HistoryEvent)(nil),           // 47: reprise.durabletask.v1.HistoryEvent
+	(*wrapperspb.Int32Value)(nil),  // 48: google.protobuf.Int32Value
 }
 var file_reprise_durabletask_v1_management_proto_depIdxs = []int32{
 	38, // 0: reprise.durabletask.v1.CreateInstanceRequest.version:type_name -> google.protobuf.StringValue
@@ -2660,55 +2650,54 @@ var file_reprise_durabletask_v1_management_proto_depIdxs = []int32{
 	38, // 18: reprise.durabletask.v1.SuspendRequest.reason:type_name -> google.protobuf.StringValue
 	38, // 19: reprise.durabletask.v1.ResumeRequest.reason:type_name -> google.protobuf.StringValue
 	38, // 20: reprise.durabletask.v1.RewindInstanceRequest.reason:type_name -> google.protobuf.StringValue
-	46, // 21: reprise.durabletask.v1.RewindInstanceRequest.guard:type_name -> reprise.durabletask.v1.RewindGuard
-	14, // 22: reprise.durabletask.v1.QueryInstancesRequest.query:type_name -> reprise.durabletask.v1.InstanceQuery
-	44, // 23: reprise.durabletask.v1.InstanceQuery.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	40, // 24: reprise.durabletask.v1.InstanceQuery.created_time_from:type_name -> google.protobuf.Timestamp
-	40, // 25: reprise.durabletask.v1.InstanceQuery.created_time_to:type_name -> google.protobuf.Timestamp
-	38, // 26: reprise.durabletask.v1.InstanceQuery.task_hub_names:type_name -> google.protobuf.StringValue
-	38, // 27: reprise.durabletask.v1.InstanceQuery.continuation_token:type_name -> google.protobuf.StringValue
-	38, // 28: reprise.durabletask.v1.InstanceQuery.instance_id_prefix:type_name -> google.protobuf.StringValue
-	45, // 29: reprise.durabletask.v1.QueryInstancesResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	38, // 30: reprise.durabletask.v1.QueryInstancesResponse.continuation_token:type_name -> google.protobuf.StringValue
-	44, // 31: reprise.durabletask.v1.ListInstanceIdsRequest.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	40, // 32: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_from:type_name -> google.protobuf.Timestamp
-	40, // 33: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_to:type_name -> google.protobuf.Timestamp
-	38, // 34: reprise.durabletask.v1.ListInstanceIdsRequest.last_instance_key:type_name -> google.protobuf.StringValue
-	38, // 35: reprise.durabletask.v1.ListInstanceIdsResponse.last_instance_key:type_name -> google.protobuf.StringValue
-	19, // 36: reprise.durabletask.v1.PurgeInstancesRequest.purge_instance_filter:type_name -> reprise.durabletask.v1.PurgeInstanceFilter
-	20, // 37: reprise.durabletask.v1.PurgeInstancesRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
-	40, // 38: reprise.durabletask.v1.PurgeInstanceFilter.created_time_from:type_name -> google.protobuf.Timestamp
-	40, // 39: reprise.durabletask.v1.PurgeInstanceFilter.created_time_to:type_name -> google.protobuf.Timestamp
-	44, // 40: reprise.durabletask.v1.PurgeInstanceFilter.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	42, // 41: reprise.durabletask.v1.PurgeInstanceFilter.timeout:type_name -> google.protobuf.Duration
-	47, // 42: reprise.durabletask.v1.PurgeInstancesResponse.is_complete:type_name -> google.protobuf.BoolValue
-	38, // 43: reprise.durabletask.v1.StreamInstanceHistoryRequest.execution_id:type_name -> google.protobuf.StringValue
-	48, // 44: reprise.durabletask.v1.HistoryChunk.events:type_name -> reprise.durabletask.v1.HistoryEvent
-	39, // 45: reprise.durabletask.v1.SignalEntityRequest.input:type_name -> google.protobuf.BytesValue
-	40, // 46: reprise.durabletask.v1.SignalEntityRequest.scheduled_time:type_name -> google.protobuf.Timestamp
-	41, // 47: reprise.durabletask.v1.SignalEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	40, // 48: reprise.durabletask.v1.SignalEntityRequest.request_time:type_name -> google.protobuf.Timestamp
-	27, // 49: reprise.durabletask.v1.GetEntityResponse.entity:type_name -> reprise.durabletask.v1.EntityMetadata
-	40, // 50: reprise.durabletask.v1.EntityMetadata.last_modified_time:type_name -> google.protobuf.Timestamp
-	38, // 51: reprise.durabletask.v1.EntityMetadata.locked_by:type_name -> google.protobuf.StringValue
-	39, // 52: reprise.durabletask.v1.EntityMetadata.serialized_state:type_name -> google.protobuf.BytesValue
-	38, // 53: reprise.durabletask.v1.EntityQuery.instance_id_starts_with:type_name -> google.protobuf.StringValue
-	40, // 54: reprise.durabletask.v1.EntityQuery.last_modified_from:type_name -> google.protobuf.Timestamp
-	40, // 55: reprise.durabletask.v1.EntityQuery.last_modified_to:type_name -> google.protobuf.Timestamp
-	49, // 56: reprise.durabletask.v1.EntityQuery.page_size:type_name -> google.protobuf.Int32Value
-	38, // 57: reprise.durabletask.v1.EntityQuery.continuation_token:type_name -> google.protobuf.StringValue
-	28, // 58: reprise.durabletask.v1.QueryEntitiesRequest.query:type_name -> reprise.durabletask.v1.EntityQuery
-	27, // 59: reprise.durabletask.v1.QueryEntitiesResponse.entities:type_name -> reprise.durabletask.v1.EntityMetadata
-	38, // 60: reprise.durabletask.v1.QueryEntitiesResponse.continuation_token:type_name -> google.protobuf.StringValue
-	38, // 61: reprise.durabletask.v1.CleanEntityStorageRequest.continuation_token:type_name -> google.protobuf.StringValue
-	38, // 62: reprise.durabletask.v1.CleanEntityStorageResponse.continuation_token:type_name -> google.protobuf.StringValue
-	20, // 63: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
-	38, // 64: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.reason:type_name -> google.protobuf.StringValue
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	14, // 21: reprise.durabletask.v1.QueryInstancesRequest.query:type_name -> reprise.durabletask.v1.InstanceQuery
+	44, // 22: reprise.durabletask.v1.InstanceQuery.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	40, // 23: reprise.durabletask.v1.InstanceQuery.created_time_from:type_name -> google.protobuf.Timestamp
+	40, // 24: reprise.durabletask.v1.InstanceQuery.created_time_to:type_name -> google.protobuf.Timestamp
+	38, // 25: reprise.durabletask.v1.InstanceQuery.task_hub_names:type_name -> google.protobuf.StringValue
+	38, // 26: reprise.durabletask.v1.InstanceQuery.continuation_token:type_name -> google.protobuf.StringValue
+	38, // 27: reprise.durabletask.v1.InstanceQuery.instance_id_prefix:type_name -> google.protobuf.StringValue
+	45, // 28: reprise.durabletask.v1.QueryInstancesResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	38, // 29: reprise.durabletask.v1.QueryInstancesResponse.continuation_token:type_name -> google.protobuf.StringValue
+	44, // 30: reprise.durabletask.v1.ListInstanceIdsRequest.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	40, // 31: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_from:type_name -> google.protobuf.Timestamp
+	40, // 32: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_to:type_name -> google.protobuf.Timestamp
+	38, // 33: reprise.durabletask.v1.ListInstanceIdsRequest.last_instance_key:type_name -> google.protobuf.StringValue
+	38, // 34: reprise.durabletask.v1.ListInstanceIdsResponse.last_instance_key:type_name -> google.protobuf.StringValue
+	19, // 35: reprise.durabletask.v1.PurgeInstancesRequest.purge_instance_filter:type_name -> reprise.durabletask.v1.PurgeInstanceFilter
+	20, // 36: reprise.durabletask.v1.PurgeInstancesRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
+	40, // 37: reprise.durabletask.v1.PurgeInstanceFilter.created_time_from:type_name -> google.protobuf.Timestamp
+	40, // 38: reprise.durabletask.v1.PurgeInstanceFilter.created_time_to:type_name -> google.protobuf.Timestamp
+	44, // 39: reprise.durabletask.v1.PurgeInstanceFilter.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	42, // 40: reprise.durabletask.v1.PurgeInstanceFilter.timeout:type_name -> google.protobuf.Duration
+	46, // 41: reprise.durabletask.v1.PurgeInstancesResponse.is_complete:type_name -> google.protobuf.BoolValue
+	38, // 42: reprise.durabletask.v1.StreamInstanceHistoryRequest.execution_id:type_name -> google.protobuf.StringValue
+	47, // 43: reprise.durabletask.v1.HistoryChunk.events:type_name -> reprise.durabletask.v1.HistoryEvent
+	39, // 44: reprise.durabletask.v1.SignalEntityRequest.input:type_name -> google.protobuf.BytesValue
+	40, // 45: reprise.durabletask.v1.SignalEntityRequest.scheduled_time:type_name -> google.protobuf.Timestamp
+	41, // 46: reprise.durabletask.v1.SignalEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	40, // 47: reprise.durabletask.v1.SignalEntityRequest.request_time:type_name -> google.protobuf.Timestamp
+	27, // 48: reprise.durabletask.v1.GetEntityResponse.entity:type_name -> reprise.durabletask.v1.EntityMetadata
+	40, // 49: reprise.durabletask.v1.EntityMetadata.last_modified_time:type_name -> google.protobuf.Timestamp
+	38, // 50: reprise.durabletask.v1.EntityMetadata.locked_by:type_name -> google.protobuf.StringValue
+	39, // 51: reprise.durabletask.v1.EntityMetadata.serialized_state:type_name -> google.protobuf.BytesValue
+	38, // 52: reprise.durabletask.v1.EntityQuery.instance_id_starts_with:type_name -> google.protobuf.StringValue
+	40, // 53: reprise.durabletask.v1.EntityQuery.last_modified_from:type_name -> google.protobuf.Timestamp
+	40, // 54: reprise.durabletask.v1.EntityQuery.last_modified_to:type_name -> google.protobuf.Timestamp
+	48, // 55: reprise.durabletask.v1.EntityQuery.page_size:type_name -> google.protobuf.Int32Value
+	38, // 56: reprise.durabletask.v1.EntityQuery.continuation_token:type_name -> google.protobuf.StringValue
+	28, // 57: reprise.durabletask.v1.QueryEntitiesRequest.query:type_name -> reprise.durabletask.v1.EntityQuery
+	27, // 58: reprise.durabletask.v1.QueryEntitiesResponse.entities:type_name -> reprise.durabletask.v1.EntityMetadata
+	38, // 59: reprise.durabletask.v1.QueryEntitiesResponse.continuation_token:type_name -> google.protobuf.StringValue
+	38, // 60: reprise.durabletask.v1.CleanEntityStorageRequest.continuation_token:type_name -> google.protobuf.StringValue
+	38, // 61: reprise.durabletask.v1.CleanEntityStorageResponse.continuation_token:type_name -> google.protobuf.StringValue
+	20, // 62: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
+	38, // 63: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.reason:type_name -> google.protobuf.StringValue
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_management_proto_init() }
@@ -2718,6 +2707,7 @@ func file_reprise_durabletask_v1_management_proto_init() {
 	}
 	file_reprise_durabletask_v1_common_proto_init()
 	file_reprise_durabletask_v1_history_proto_init()
+	file_reprise_durabletask_v1_management_proto_msgTypes[9].OneofWrappers = []any{}
 	file_reprise_durabletask_v1_management_proto_msgTypes[17].OneofWrappers = []any{
 		(*PurgeInstancesRequest_InstanceId)(nil),
 		(*PurgeInstancesRequest_PurgeInstanceFilter)(nil),

@@ -12,7 +12,6 @@ import (
 	durabletask "github.com/reprise-run/reprise/api/durabletask"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -164,366 +163,12 @@ func (x *CallEntityResponse) GetFreesId() bool {
 	return false
 }
 
-type ListFailedSignalsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// prefix is how the IDs of the entities begin. Empty: all.
-	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// cursor is next of the page before; empty for the first page.
-	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// events lists the dropped events instead, which found no open run. Their operation is the name of the event.
-	// prefix is then how the IDs of orchestrations begin.
-	Events bool `protobuf:"varint,3,opt,name=events,proto3" json:"events,omitempty"`
-	// kinds takes the place of events: any of "check", "unread", "event" and "signal".
-	Kinds []string `protobuf:"bytes,4,rep,name=kinds,proto3" json:"kinds,omitempty"`
-	// instance_id and until narrow a list with kinds to one ID, and to the items up to a time.
-	InstanceId    string                 `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Until         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListFailedSignalsRequest) Reset() {
-	*x = ListFailedSignalsRequest{}
-	mi := &file_reprise_v1_entities_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListFailedSignalsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListFailedSignalsRequest) ProtoMessage() {}
-
-func (x *ListFailedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_entities_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListFailedSignalsRequest.ProtoReflect.Descriptor instead.
-func (*ListFailedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_entities_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *ListFailedSignalsRequest) GetPrefix() string {
-	if x != nil {
-		return x.Prefix
-	}
-	return ""
-}
-
-func (x *ListFailedSignalsRequest) GetCursor() string {
-	if x != nil {
-		return x.Cursor
-	}
-	return ""
-}
-
-func (x *ListFailedSignalsRequest) GetEvents() bool {
-	if x != nil {
-		return x.Events
-	}
-	return false
-}
-
-func (x *ListFailedSignalsRequest) GetKinds() []string {
-	if x != nil {
-		return x.Kinds
-	}
-	return nil
-}
-
-func (x *ListFailedSignalsRequest) GetInstanceId() string {
-	if x != nil {
-		return x.InstanceId
-	}
-	return ""
-}
-
-func (x *ListFailedSignalsRequest) GetUntil() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Until
-	}
-	return nil
-}
-
-type ListFailedSignalsResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// signals has those of one ID and kind together.
-	Signals []*FailedSignal `protobuf:"bytes,1,rep,name=signals,proto3" json:"signals,omitempty"`
-	// next is empty on the last page.
-	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListFailedSignalsResponse) Reset() {
-	*x = ListFailedSignalsResponse{}
-	mi := &file_reprise_v1_entities_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListFailedSignalsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListFailedSignalsResponse) ProtoMessage() {}
-
-func (x *ListFailedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_entities_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListFailedSignalsResponse.ProtoReflect.Descriptor instead.
-func (*ListFailedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_entities_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *ListFailedSignalsResponse) GetSignals() []*FailedSignal {
-	if x != nil {
-		return x.Signals
-	}
-	return nil
-}
-
-func (x *ListFailedSignalsResponse) GetNext() string {
-	if x != nil {
-		return x.Next
-	}
-	return ""
-}
-
-type FailedSignal struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Operation  string                 `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	Time       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
-	// input_bytes is the size of the whole input, of which input may be only the beginning.
-	Input      []byte                          `protobuf:"bytes,4,opt,name=input,proto3,oneof" json:"input,omitempty"`
-	InputBytes int64                           `protobuf:"varint,5,opt,name=input_bytes,json=inputBytes,proto3" json:"input_bytes,omitempty"`
-	Failure    *durabletask.TaskFailureDetails `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
-	Kind       string                          `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`
-	// more is set in an item that stands for so many.
-	More          int64 `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FailedSignal) Reset() {
-	*x = FailedSignal{}
-	mi := &file_reprise_v1_entities_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FailedSignal) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FailedSignal) ProtoMessage() {}
-
-func (x *FailedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_entities_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FailedSignal.ProtoReflect.Descriptor instead.
-func (*FailedSignal) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_entities_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *FailedSignal) GetInstanceId() string {
-	if x != nil {
-		return x.InstanceId
-	}
-	return ""
-}
-
-func (x *FailedSignal) GetOperation() string {
-	if x != nil {
-		return x.Operation
-	}
-	return ""
-}
-
-func (x *FailedSignal) GetTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Time
-	}
-	return nil
-}
-
-func (x *FailedSignal) GetInput() []byte {
-	if x != nil {
-		return x.Input
-	}
-	return nil
-}
-
-func (x *FailedSignal) GetInputBytes() int64 {
-	if x != nil {
-		return x.InputBytes
-	}
-	return 0
-}
-
-func (x *FailedSignal) GetFailure() *durabletask.TaskFailureDetails {
-	if x != nil {
-		return x.Failure
-	}
-	return nil
-}
-
-func (x *FailedSignal) GetKind() string {
-	if x != nil {
-		return x.Kind
-	}
-	return ""
-}
-
-func (x *FailedSignal) GetMore() int64 {
-	if x != nil {
-		return x.More
-	}
-	return 0
-}
-
-type DismissFailedSignalsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// instance_id is that of an entity, or of an orchestration for its dropped events.
-	InstanceId string `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// until is required. Signals that have failed later stay.
-	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
-	// checks dismisses the steps to check of an orchestration instead. Those that were listed after until stay.
-	Checks bool `protobuf:"varint,3,opt,name=checks,proto3" json:"checks,omitempty"`
-	// unread_until takes the place of until, to dismiss the events that an ended run has not read.
-	UnreadUntil   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=unread_until,json=unreadUntil,proto3" json:"unread_until,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DismissFailedSignalsRequest) Reset() {
-	*x = DismissFailedSignalsRequest{}
-	mi := &file_reprise_v1_entities_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DismissFailedSignalsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DismissFailedSignalsRequest) ProtoMessage() {}
-
-func (x *DismissFailedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_entities_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DismissFailedSignalsRequest.ProtoReflect.Descriptor instead.
-func (*DismissFailedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_entities_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *DismissFailedSignalsRequest) GetInstanceId() string {
-	if x != nil {
-		return x.InstanceId
-	}
-	return ""
-}
-
-func (x *DismissFailedSignalsRequest) GetUntil() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Until
-	}
-	return nil
-}
-
-func (x *DismissFailedSignalsRequest) GetChecks() bool {
-	if x != nil {
-		return x.Checks
-	}
-	return false
-}
-
-func (x *DismissFailedSignalsRequest) GetUnreadUntil() *timestamppb.Timestamp {
-	if x != nil {
-		return x.UnreadUntil
-	}
-	return nil
-}
-
-type DismissFailedSignalsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DismissFailedSignalsResponse) Reset() {
-	*x = DismissFailedSignalsResponse{}
-	mi := &file_reprise_v1_entities_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DismissFailedSignalsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DismissFailedSignalsResponse) ProtoMessage() {}
-
-func (x *DismissFailedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_entities_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DismissFailedSignalsResponse.ProtoReflect.Descriptor instead.
-func (*DismissFailedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_entities_proto_rawDescGZIP(), []int{6}
-}
-
 var File_reprise_v1_entities_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\n" +
 	"\x19reprise/v1/entities.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\"\xee\x01\n" +
+	"reprise.v1\x1a#reprise/durabletask/v1/common.proto\"\xee\x01\n" +
 	"\x11CallEntityRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1c\n" +
@@ -537,42 +182,10 @@ const file_reprise_v1_entities_proto_rawDesc = "" +
 	"\x06result\x18\x01 \x01(\fH\x00R\x06result\x88\x01\x01\x12D\n" +
 	"\afailure\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\x12\x19\n" +
 	"\bfrees_id\x18\x03 \x01(\bR\afreesIdB\t\n" +
-	"\a_result\"\xcb\x01\n" +
-	"\x18ListFailedSignalsRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x16\n" +
-	"\x06events\x18\x03 \x01(\bR\x06events\x12\x14\n" +
-	"\x05kinds\x18\x04 \x03(\tR\x05kinds\x12\x1f\n" +
-	"\vinstance_id\x18\x05 \x01(\tR\n" +
-	"instanceId\x120\n" +
-	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"c\n" +
-	"\x19ListFailedSignalsResponse\x122\n" +
-	"\asignals\x18\x01 \x03(\v2\x18.reprise.v1.FailedSignalR\asignals\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\xb1\x02\n" +
-	"\fFailedSignal\x12\x1f\n" +
-	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\x12\x1c\n" +
-	"\toperation\x18\x02 \x01(\tR\toperation\x12.\n" +
-	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x19\n" +
-	"\x05input\x18\x04 \x01(\fH\x00R\x05input\x88\x01\x01\x12\x1f\n" +
-	"\vinput_bytes\x18\x05 \x01(\x03R\n" +
-	"inputBytes\x12D\n" +
-	"\afailure\x18\x06 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\x12\x12\n" +
-	"\x04kind\x18\a \x01(\tR\x04kind\x12\x12\n" +
-	"\x04more\x18\b \x01(\x03R\x04moreB\b\n" +
-	"\x06_input\"\xc7\x01\n" +
-	"\x1bDismissFailedSignalsRequest\x12\x1f\n" +
-	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
-	"\x06checks\x18\x03 \x01(\bR\x06checks\x12=\n" +
-	"\funread_until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\vunreadUntil\"\x1e\n" +
-	"\x1cDismissFailedSignalsResponse2\xa9\x02\n" +
+	"\a_result2\\\n" +
 	"\rEntityService\x12K\n" +
 	"\n" +
-	"CallEntity\x12\x1d.reprise.v1.CallEntityRequest\x1a\x1e.reprise.v1.CallEntityResponse\x12`\n" +
-	"\x11ListFailedSignals\x12$.reprise.v1.ListFailedSignalsRequest\x1a%.reprise.v1.ListFailedSignalsResponse\x12i\n" +
-	"\x14DismissFailedSignals\x12'.reprise.v1.DismissFailedSignalsRequest\x1a(.reprise.v1.DismissFailedSignalsResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"CallEntity\x12\x1d.reprise.v1.CallEntityRequest\x1a\x1e.reprise.v1.CallEntityResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_entities_proto_rawDescOnce sync.Once
@@ -586,39 +199,23 @@ func file_reprise_v1_entities_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_entities_proto_rawDescData
 }
 
-var file_reprise_v1_entities_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_reprise_v1_entities_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_reprise_v1_entities_proto_goTypes = []any{
 	(*CallEntityRequest)(nil),              // 0: reprise.v1.CallEntityRequest
 	(*CallEntityResponse)(nil),             // 1: reprise.v1.CallEntityResponse
-	(*ListFailedSignalsRequest)(nil),       // 2: reprise.v1.ListFailedSignalsRequest
-	(*ListFailedSignalsResponse)(nil),      // 3: reprise.v1.ListFailedSignalsResponse
-	(*FailedSignal)(nil),                   // 4: reprise.v1.FailedSignal
-	(*DismissFailedSignalsRequest)(nil),    // 5: reprise.v1.DismissFailedSignalsRequest
-	(*DismissFailedSignalsResponse)(nil),   // 6: reprise.v1.DismissFailedSignalsResponse
-	(*durabletask.TraceContext)(nil),       // 7: reprise.durabletask.v1.TraceContext
-	(*durabletask.TaskFailureDetails)(nil), // 8: reprise.durabletask.v1.TaskFailureDetails
-	(*timestamppb.Timestamp)(nil),          // 9: google.protobuf.Timestamp
+	(*durabletask.TraceContext)(nil),       // 2: reprise.durabletask.v1.TraceContext
+	(*durabletask.TaskFailureDetails)(nil), // 3: reprise.durabletask.v1.TaskFailureDetails
 }
 var file_reprise_v1_entities_proto_depIdxs = []int32{
-	7,  // 0: reprise.v1.CallEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	8,  // 1: reprise.v1.CallEntityResponse.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	9,  // 2: reprise.v1.ListFailedSignalsRequest.until:type_name -> google.protobuf.Timestamp
-	4,  // 3: reprise.v1.ListFailedSignalsResponse.signals:type_name -> reprise.v1.FailedSignal
-	9,  // 4: reprise.v1.FailedSignal.time:type_name -> google.protobuf.Timestamp
-	8,  // 5: reprise.v1.FailedSignal.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	9,  // 6: reprise.v1.DismissFailedSignalsRequest.until:type_name -> google.protobuf.Timestamp
-	9,  // 7: reprise.v1.DismissFailedSignalsRequest.unread_until:type_name -> google.protobuf.Timestamp
-	0,  // 8: reprise.v1.EntityService.CallEntity:input_type -> reprise.v1.CallEntityRequest
-	2,  // 9: reprise.v1.EntityService.ListFailedSignals:input_type -> reprise.v1.ListFailedSignalsRequest
-	5,  // 10: reprise.v1.EntityService.DismissFailedSignals:input_type -> reprise.v1.DismissFailedSignalsRequest
-	1,  // 11: reprise.v1.EntityService.CallEntity:output_type -> reprise.v1.CallEntityResponse
-	3,  // 12: reprise.v1.EntityService.ListFailedSignals:output_type -> reprise.v1.ListFailedSignalsResponse
-	6,  // 13: reprise.v1.EntityService.DismissFailedSignals:output_type -> reprise.v1.DismissFailedSignalsResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	2, // 0: reprise.v1.CallEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	3, // 1: reprise.v1.CallEntityResponse.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	0, // 2: reprise.v1.EntityService.CallEntity:input_type -> reprise.v1.CallEntityRequest
+	1, // 3: reprise.v1.EntityService.CallEntity:output_type -> reprise.v1.CallEntityResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_entities_proto_init() }
@@ -628,14 +225,13 @@ func file_reprise_v1_entities_proto_init() {
 	}
 	file_reprise_v1_entities_proto_msgTypes[0].OneofWrappers = []any{}
 	file_reprise_v1_entities_proto_msgTypes[1].OneofWrappers = []any{}
-	file_reprise_v1_entities_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_entities_proto_rawDesc), len(file_reprise_v1_entities_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,9 +21,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	EntityService_CallEntity_FullMethodName           = "/reprise.v1.EntityService/CallEntity"
-	EntityService_ListFailedSignals_FullMethodName    = "/reprise.v1.EntityService/ListFailedSignals"
-	EntityService_DismissFailedSignals_FullMethodName = "/reprise.v1.EntityService/DismissFailedSignals"
+	EntityService_CallEntity_FullMethodName = "/reprise.v1.EntityService/CallEntity"
 )
 
 // EntityServiceClient is the client API for EntityService service.
@@ -35,10 +33,6 @@ type EntityServiceClient interface {
 	// CallEntity runs an operation and waits for its outcome. Send a request ID (reprise-request-id and
 	// reprise-request-time), so that a repeated call runs it once.
 	CallEntity(ctx context.Context, in *CallEntityRequest, opts ...grpc.CallOption) (*CallEntityResponse, error)
-	// ListFailedSignals returns a page of what nobody has handled: by default, the signals whose operations have failed.
-	ListFailedSignals(ctx context.Context, in *ListFailedSignalsRequest, opts ...grpc.CallOption) (*ListFailedSignalsResponse, error)
-	// DismissFailedSignals dismisses such items of one ID.
-	DismissFailedSignals(ctx context.Context, in *DismissFailedSignalsRequest, opts ...grpc.CallOption) (*DismissFailedSignalsResponse, error)
 }
 
 type entityServiceClient struct {
@@ -59,26 +53,6 @@ func (c *entityServiceClient) CallEntity(ctx context.Context, in *CallEntityRequ
 	return out, nil
 }
 
-func (c *entityServiceClient) ListFailedSignals(ctx context.Context, in *ListFailedSignalsRequest, opts ...grpc.CallOption) (*ListFailedSignalsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListFailedSignalsResponse)
-	err := c.cc.Invoke(ctx, EntityService_ListFailedSignals_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *entityServiceClient) DismissFailedSignals(ctx context.Context, in *DismissFailedSignalsRequest, opts ...grpc.CallOption) (*DismissFailedSignalsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DismissFailedSignalsResponse)
-	err := c.cc.Invoke(ctx, EntityService_DismissFailedSignals_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // EntityServiceServer is the server API for EntityService service.
 // All implementations must embed UnimplementedEntityServiceServer
 // for forward compatibility.
@@ -88,10 +62,6 @@ type EntityServiceServer interface {
 	// CallEntity runs an operation and waits for its outcome. Send a request ID (reprise-request-id and
 	// reprise-request-time), so that a repeated call runs it once.
 	CallEntity(context.Context, *CallEntityRequest) (*CallEntityResponse, error)
-	// ListFailedSignals returns a page of what nobody has handled: by default, the signals whose operations have failed.
-	ListFailedSignals(context.Context, *ListFailedSignalsRequest) (*ListFailedSignalsResponse, error)
-	// DismissFailedSignals dismisses such items of one ID.
-	DismissFailedSignals(context.Context, *DismissFailedSignalsRequest) (*DismissFailedSignalsResponse, error)
 	mustEmbedUnimplementedEntityServiceServer()
 }
 
@@ -104,12 +74,6 @@ type UnimplementedEntityServiceServer struct{}
 
 func (UnimplementedEntityServiceServer) CallEntity(context.Context, *CallEntityRequest) (*CallEntityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CallEntity not implemented")
-}
-func (UnimplementedEntityServiceServer) ListFailedSignals(context.Context, *ListFailedSignalsRequest) (*ListFailedSignalsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListFailedSignals not implemented")
-}
-func (UnimplementedEntityServiceServer) DismissFailedSignals(context.Context, *DismissFailedSignalsRequest) (*DismissFailedSignalsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DismissFailedSignals not implemented")
 }
 func (UnimplementedEntityServiceServer) mustEmbedUnimplementedEntityServiceServer() {}
 func (UnimplementedEntityServiceServer) testEmbeddedByValue()                       {}
@@ -150,42 +114,6 @@ func _EntityService_CallEntity_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
-func _EntityService_ListFailedSignals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListFailedSignalsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(EntityServiceServer).ListFailedSignals(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: EntityService_ListFailedSignals_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(EntityServiceServer).ListFailedSignals(ctx, req.(*ListFailedSignalsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _EntityService_DismissFailedSignals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DismissFailedSignalsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(EntityServiceServer).DismissFailedSignals(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: EntityService_DismissFailedSignals_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(EntityServiceServer).DismissFailedSignals(ctx, req.(*DismissFailedSignalsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // EntityService_ServiceDesc is the grpc.ServiceDesc for EntityService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -196,14 +124,6 @@ var EntityService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CallEntity",
 			Handler:    _EntityService_CallEntity_Handler,
-		},
-		{
-			MethodName: "ListFailedSignals",
-			Handler:    _EntityService_ListFailedSignals_Handler,
-		},
-		{
-			MethodName: "DismissFailedSignals",
-			Handler:    _EntityService_DismissFailedSignals_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

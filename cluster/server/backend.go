@@ -6,14 +6,11 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/timeline"
-	"github.com/reprise-run/reprise/why"
 )
 
 // Backend does requests, on whichever node the instance is. The rooms of a node implement it. It is
@@ -62,13 +59,6 @@ type Backend interface {
 	Resume(ctx context.Context, req leader.ResumeRequest) error
 	// Restart returns when the start of the new instance is committed.
 	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
-	// Fork returns how many events the fork has, when it is committed.
-	Fork(ctx context.Context, req cluster.ForkRequest) (event int64, err error)
-	// RetryNow returns when the end of the back-off is committed.
-	RetryNow(ctx context.Context, req leader.RetryNowRequest) error
-	// Resolve returns when the outcome is committed.
-	Resolve(ctx context.Context, req leader.ResolveRequest) error
-	LetFail(ctx context.Context, req leader.LetFailRequest) error
 	// Purge deletes an ended instance, perhaps with its children, and returns how many it has deleted.
 	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
 	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
@@ -83,40 +73,20 @@ type Backend interface {
 	// Entities returns a page of the list of entities in all partitions.
 	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
 	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
-	FailedSignals(ctx context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error)
-	Unhandled(ctx context.Context, q cluster.UnhandledQuery) (cluster.FailedSignalsList, error)
-	DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error
 
-	// Lists, diagnosis and previews. They change nothing, and know nothing of roles.
+	// Lists.
 
 	// Instances returns a page of a list, newest first.
 	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
-	// CountInstances counts orchestrations.
-	CountInstances(ctx context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error)
 	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
 	EndedInstances(ctx context.Context, q cluster.EndedQuery) (cluster.EndedList, error)
-	Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error)
-	CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error)
-	Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error)
-	Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error)
-	HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error)
-	Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error)
-	Preview(ctx context.Context, ref leader.InstanceRef, c history.Change) (history.Preview, error)
-	PreviewRetry(ctx context.Context, ref leader.InstanceRef, task int32) (history.Preview, error)
-	Refusals(ctx context.Context, ref leader.InstanceRef) (map[history.Action]string, error)
-	DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error)
-	PreviewFork(ctx context.Context, req cluster.ForkRequest) (history.Preview, error)
 
 	// Jobs.
 
 	// StartJob starts a job, and returns how many orchestrations match now.
 	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
 	// Job describes a job of a task hub.
-	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error)
-	// Jobs returns a page of the jobs of a task hub, newest first.
-	Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []jobs.View, next string, err error)
-	// CancelJob ends a job.
-	CancelJob(ctx context.Context, hub history.TaskHub, id history.InstanceID, identity leader.RequestIdentity) error
+	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error)
 
 	// Task hubs.
 

@@ -9,13 +9,10 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/internal/jobs"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/workerconn"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/timeline"
-	"github.com/reprise-run/reprise/why"
 )
 
 // idle refuses each call that [fake] leaves to [others].
@@ -42,10 +39,6 @@ func (idle) Resume(context.Context, leader.ResumeRequest) error   { return errId
 func (idle) Restart(context.Context, cluster.RestartRequest) (leader.StartAnswer, error) {
 	return leader.StartAnswer{}, errIdle
 }
-func (idle) Fork(context.Context, cluster.ForkRequest) (int64, error)        { return 0, errIdle }
-func (idle) RetryNow(context.Context, leader.RetryNowRequest) error          { return errIdle }
-func (idle) Resolve(context.Context, leader.ResolveRequest) error            { return errIdle }
-func (idle) LetFail(context.Context, leader.LetFailRequest) error            { return errIdle }
 func (idle) Purge(context.Context, leader.PurgeRequest, bool) (int64, error) { return 0, errIdle }
 func (idle) ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error) {
 	return leader.StreamPage{}, errIdle
@@ -56,43 +49,9 @@ func (idle) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInf
 func (idle) CallEntity(context.Context, leader.CallRequest) (history.OperationResult, error) {
 	return history.OperationResult{}, errIdle
 }
-func (idle) FailedSignals(context.Context, cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error) {
-	return cluster.FailedSignalsList{}, errIdle
-}
-func (idle) DismissFailedSignals(context.Context, leader.DismissRequest) error { return errIdle }
-func (idle) Timeline(context.Context, leader.TimelineRequest) (timeline.Timeline, error) {
-	return timeline.Timeline{}, errIdle
-}
-func (idle) HistoryLines(context.Context, leader.LinesRequest) (timeline.Lines, error) {
-	return timeline.Lines{}, errIdle
-}
-func (idle) Why(context.Context, leader.InstanceRef) (why.Answer, error) {
-	return why.Answer{}, errIdle
-}
-func (idle) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
-	return history.Preview{}, errIdle
-}
-func (idle) PreviewRetry(context.Context, leader.InstanceRef, int32) (history.Preview, error) {
-	return history.Preview{}, errIdle
-}
-func (idle) Refusals(context.Context, leader.InstanceRef) (map[history.Action]string, error) {
-	return nil, errIdle
-}
-func (idle) DescribeEntity(context.Context, leader.InstanceRef) (history.EntityDetail, error) {
-	return history.EntityDetail{}, errIdle
-}
-func (idle) PreviewFork(context.Context, cluster.ForkRequest) (history.Preview, error) {
-	return history.Preview{}, errIdle
-}
 func (idle) StartJob(context.Context, cluster.JobRequest) (int64, error) { return 0, errIdle }
-func (idle) Job(context.Context, history.TaskHub, history.InstanceID) (jobs.View, error) {
-	return jobs.View{}, errIdle
-}
-func (idle) Jobs(context.Context, history.TaskHub, string) ([]jobs.View, string, error) {
-	return nil, "", errIdle
-}
-func (idle) CancelJob(context.Context, history.TaskHub, history.InstanceID, leader.RequestIdentity) error {
-	return errIdle
+func (idle) Job(context.Context, history.TaskHub, history.InstanceID) (api.Job, error) {
+	return api.Job{}, errIdle
 }
 func (idle) EmptyTaskHub(context.Context, history.TaskHub) error { return errIdle }
 func (idle) ConnectWorker(context.Context, workers.Hello, func(*durabletask.WorkItem) error) error {

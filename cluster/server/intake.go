@@ -49,8 +49,7 @@ func kindOf(method string) intake.Kind {
 		reprisev1.ReceiptService_StartWithReceipt_FullMethodName,
 		reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName,
 		reprisev1.ReceiptService_SignalWithReceipt_FullMethodName,
-		reprisev1.MessageService_SendMessage_FullMethodName,
-		reprisev1.ForkService_ForkInstance_FullMethodName:
+		reprisev1.MessageService_SendMessage_FullMethodName:
 		return intake.Adding
 	}
 	if op := operationOf(method); op != nil {

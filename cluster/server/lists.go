@@ -6,50 +6,10 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 )
-
-// listService finds orchestrations.
-type listService struct {
-	reprisev1.UnimplementedListServiceServer
-	backend Backend
-}
-
-// ListInstances returns a page of orchestrations.
-func (s *listService) ListInstances(ctx context.Context, m *reprisev1.ListInstancesRequest) (*reprisev1.ListInstancesResponse, error) {
-	hub, err := taskHub(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, err := s.backend.Instances(ctx, cluster.InstancesQuery{
-		Hub: hub, Filter: wire.Filter(m.GetFilter()), Payloads: m.GetPayloads(), Limit: int(m.GetLimit()), Cursor: m.GetCursor(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	answer := &reprisev1.ListInstancesResponse{Cursor: list.Cursor, Incomplete: list.Incomplete}
-	for _, in := range list.Instances {
-		// The list has payloads only if the request asked for them. It always has failures.
-		answer.Instances = append(answer.Instances, detailToWire(*in, true))
-	}
-	return answer, nil
-}
-
-// CountInstances counts orchestrations.
-func (s *listService) CountInstances(ctx context.Context, m *reprisev1.CountInstancesRequest) (*reprisev1.CountInstancesResponse, error) {
-	hub, err := taskHub(ctx)
-	if err != nil {
-		return nil, err
-	}
-	counts, err := s.backend.CountInstances(ctx, cluster.CountQuery{Hub: hub, Filter: wire.Filter(m.GetFilter()), By: history.GroupBy(m.GetBy())})
-	if err != nil {
-		return nil, err
-	}
-	return &reprisev1.CountInstancesResponse{Groups: counts.Groups, Incomplete: counts.Incomplete}, nil
-}
 
 // statusesOf returns what a filter of the Durable Task protocol asks for.
 func statusesOf(ctx context.Context, m []durabletask.OrchestrationStatus) (all []history.Status) {

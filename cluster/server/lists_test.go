@@ -35,10 +35,6 @@ func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (clust
 	return cluster.InstancesList{Instances: []*leader.Instance{&in}, Cursor: "next"}, nil
 }
 
-func (f *listFake) CountInstances(context.Context, cluster.CountQuery) (cluster.InstanceCounts, error) {
-	return cluster.InstanceCounts{}, nil
-}
-
 func (f *listFake) EndedInstances(_ context.Context, q cluster.EndedQuery) (cluster.EndedList, error) {
 	f.asking.Lock()
 	defer f.asking.Unlock()

@@ -91,6 +91,10 @@ func operationCall(ctx context.Context, op *api.Operation) (call api.Call, err e
 	return call, err
 }
 
+// errOlderProgram refuses a call that only an older release has.
+var errOlderProgram = api.Errorf(api.CodeNotSupported, "this program was built with an older release of Reprise than the node; "+
+	"rebuild it with the release of the node, or upgrade the reprise command")
+
 // refuseUnknown answers a call of a method that the server does not have. It comes before the metrics and the audit log,
 // in which strangers must not make up names.
 func refuseUnknown(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
@@ -98,8 +102,7 @@ func refuseUnknown(service any, stream grpc.ServerStream, info *grpc.StreamServe
 		return handler(service, stream)
 	}
 	if strings.HasPrefix(info.FullMethod, "/reprise.v1.") && !strings.HasPrefix(info.FullMethod, "/"+api.GRPCService+"/") {
-		return status.Error(codes.Unimplemented, "this program was built with an older release of Reprise than the node; "+
-			"rebuild it with the release of the node, or upgrade the reprise command")
+		return status.Error(codes.Unimplemented, errOlderProgram.Error())
 	}
 	return status.Errorf(codes.Unimplemented, "unknown method %.200s", info.FullMethod)
 }

@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"google.golang.org/grpc/credentials"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
@@ -14,9 +12,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/internal/rewindways"
-	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // What calls need. The task hub of a call is in its metadata, except that a call about an attempt of
@@ -90,16 +86,9 @@ var permissions = withOperations(func(op *api.Operation) api.Need { return op.Ne
 	reprisev1.QueuedStartService_StartQueued_FullMethodName:   operator,
 	reprisev1.QueuedStartService_ExecuteQueued_FullMethodName: operator,
 
-	reprisev1.TimelineService_GetTimeline_FullMethodName:     reader,
-	reprisev1.TimelineService_GetHistoryLines_FullMethodName: reader,
-
 	reprisev1.WhyService_Why_FullMethodName:             reader,
 	reprisev1.ListService_ListInstances_FullMethodName:  reader,
 	reprisev1.ListService_CountInstances_FullMethodName: reader,
-
-	reprisev1.OverviewService_GetOverview_FullMethodName:  reader,
-	reprisev1.OverviewService_GetCodeInUse_FullMethodName: reader,
-	reprisev1.OverviewService_ListWorkers_FullMethodName:  reader,
 
 	reprisev1.WorkerService_Work_FullMethodName: worker,
 
@@ -108,20 +97,7 @@ var permissions = withOperations(func(op *api.Operation) api.Need { return op.Ne
 	reprisev1.ActivityService_HeartbeatActivity_FullMethodName:   answers,
 	reprisev1.ActivityService_WriteActivityStream_FullMethodName: answers,
 
-	reprisev1.PreviewService_PreviewChange_FullMethodName:  reader,
-	reprisev1.PreviewService_PreviewRetry_FullMethodName:   reader,
-	reprisev1.PreviewService_PreviewFork_FullMethodName:    reader,
-	reprisev1.PreviewService_GetRefusals_FullMethodName:    reader,
-	reprisev1.PreviewService_DescribeEntity_FullMethodName: reader,
-
-	reprisev1.EntityService_CallEntity_FullMethodName:           operator,
-	reprisev1.EntityService_ListFailedSignals_FullMethodName:    reader,
-	reprisev1.EntityService_DismissFailedSignals_FullMethodName: operator,
-
-	reprisev1.ParkedService_LetFail_FullMethodName:         operator,
-	reprisev1.RepairService_RetryActivity_FullMethodName:   operator,
-	reprisev1.RepairService_ResolveActivity_FullMethodName: operator,
-	reprisev1.ForkService_ForkInstance_FullMethodName:      operator,
+	reprisev1.EntityService_CallEntity_FullMethodName: operator,
 
 	reprisev1.CallService_StreamCalls_FullMethodName: anyCaller, // each call on it is checked, too
 
@@ -133,11 +109,6 @@ var permissions = withOperations(func(op *api.Operation) api.Need { return op.Ne
 	reprisev1.NewsService_WatchChanges_FullMethodName:         readsNodes,
 	reprisev1.RepriseService_SafeToStop_FullMethodName:        readsNodes,
 	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    adminOfAll,
-
-	reprisev1.JobService_StartJob_FullMethodName:  operator, // see callOf
-	reprisev1.JobService_GetJob_FullMethodName:    reader,
-	reprisev1.JobService_ListJobs_FullMethodName:  reader,
-	reprisev1.JobService_CancelJob_FullMethodName: operator,
 
 	reprisev1.ScheduleService_CreateSchedule_FullMethodName: operator,
 	reprisev1.ScheduleService_GetSchedule_FullMethodName:    reader,
@@ -171,9 +142,6 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	}
 	if r, ok := req.(*operationRequest); ok {
 		need = r.op.NeedFor(r.value)
-	}
-	if job, ok := req.(*reprisev1.StartJobRequest); ok && actions.Of(job.GetChange().GetAction()).Admin {
-		need = admin
 	}
 	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
 		need = answers
@@ -249,24 +217,7 @@ func subjectOf(req, answer any) (about access.Subject) {
 		return api.Audited(queueDeclaration06(m), nil)
 	case *reprisev1.CreateScheduleRequest:
 		return api.Subject{Schedule: m.GetSpec().GetName()}
-	case *reprisev1.CancelJobRequest:
-		return access.Subject{Job: m.GetJobId()}
-	case *reprisev1.StartJobRequest:
-		change := wire.Change(m.GetChange())
-		about = access.Subject{Job: string(change.Action), Change: rewindways.Choices(change.Undone, change.Guard)}
-		if started, ok := answer.(*reprisev1.StartJobResponse); ok && started != nil { // otherwise it was refused
-			about.Job = fmt.Sprintf("%s: %s %d instances", started.GetJobId(), about.Job, started.GetMatched())
-		}
-		return about
 	case *durabletask.RewindInstanceRequest:
-		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), wire.Guard(m.GetGuard()))
-	case *reprisev1.DismissFailedSignalsRequest:
-		if m.GetChecks() {
-			about.Change = "checked-until=" + wire.Time(m.GetUntil()).UTC().Format(time.RFC3339Nano)
-		} else if m.GetUnreadUntil() != nil {
-			about.Change = "unread-until=" + wire.Time(m.GetUnreadUntil()).UTC().Format(time.RFC3339Nano)
-		}
-	case *reprisev1.ForkInstanceRequest:
 		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), nil)
 	}
 	for _, m := range []any{answer, req} {
@@ -288,11 +239,4 @@ func subjectOf(req, answer any) (about access.Subject) {
 		}
 	}
 	return about
-}
-
-func needOfAction(action history.Action) access.Need {
-	if actions.Of(action).Admin {
-		return admin
-	}
-	return operator
 }

@@ -31,13 +31,13 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
-	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -112,25 +112,18 @@ const mayCall = `
 /reprise.v1.Operations/ResolveActivity       operate administer root node
 /reprise.v1.Operations/LetFail               operate administer root node
 /reprise.v1.Operations/Dismiss               operate administer root node
+/reprise.v1.Operations/StartJob              operate administer root node
+/reprise.v1.Operations/CancelJob             operate administer root node
+/reprise.v1.Operations/PreviewJob            read operate administer root node
+/reprise.v1.Operations/GetJob                read operate administer root node
+/reprise.v1.Operations/ListJobs              read operate administer root node
 /reprise.v1.Operations/Purge                 administer root node
 /reprise.v1.CancelService/CancelInstance         operate administer root node
 /reprise.v1.ListService/CountInstances           read operate administer root node
 /reprise.v1.WhyService/Why                       read operate administer root node
 /reprise.v1.ListService/ListInstances            read operate administer root node
-/reprise.v1.OverviewService/GetCodeInUse         read operate administer root node
-/reprise.v1.OverviewService/GetOverview          read operate administer root node
-/reprise.v1.OverviewService/ListWorkers          read operate administer root node
 /reprise.v1.CreateService/CreateCluster          root node
-/reprise.v1.TimelineService/GetTimeline          read operate administer root node
-/reprise.v1.TimelineService/GetHistoryLines      read operate administer root node
 /reprise.v1.EntityService/CallEntity             operate administer root node
-/reprise.v1.EntityService/DismissFailedSignals   operate administer root node
-/reprise.v1.EntityService/ListFailedSignals      read operate administer root node
-/reprise.v1.ForkService/ForkInstance             operate administer root node
-/reprise.v1.JobService/CancelJob                 operate administer root node
-/reprise.v1.JobService/GetJob                    read operate administer root node
-/reprise.v1.JobService/ListJobs                  read operate administer root node
-/reprise.v1.JobService/StartJob                  operate administer root node
 /reprise.v1.NewsService/WatchChanges             read operate administer elsewhere root node
 /reprise.v1.MessageService/SendMessage           operate administer root node
 /reprise.v1.MessageService/SendUpdate            operate administer root node
@@ -138,12 +131,6 @@ const mayCall = `
 /reprise.v1.OrchestrationService/QueryInstance   read operate administer root node
 /reprise.v1.OrchestrationService/UpdateInstance  operate administer root node
 /reprise.v1.OrchestrationService/WatchInstance   read operate administer root node
-/reprise.v1.ParkedService/LetFail                operate administer root node
-/reprise.v1.PreviewService/DescribeEntity        read operate administer root node
-/reprise.v1.PreviewService/GetRefusals           read operate administer root node
-/reprise.v1.PreviewService/PreviewChange         read operate administer root node
-/reprise.v1.PreviewService/PreviewFork           read operate administer root node
-/reprise.v1.PreviewService/PreviewRetry          read operate administer root node
 /reprise.v1.QueueService/DeclareQueue            work operate administer root node
 /reprise.v1.QueuedStartService/ExecuteQueued     operate administer root node
 /reprise.v1.QueuedStartService/StartQueued       operate administer root node
@@ -166,8 +153,6 @@ const mayCall = `
 /reprise.v1.ReceiptService/RaiseWithReceipt      operate administer root node
 /reprise.v1.ReceiptService/SignalWithReceipt     operate administer root node
 /reprise.v1.ReceiptService/StartWithReceipt      operate administer root node
-/reprise.v1.RepairService/ResolveActivity        operate administer root node
-/reprise.v1.RepairService/RetryActivity          operate administer root node
 /reprise.v1.RepriseService/DescribeCluster       read operate administer elsewhere root node
 /reprise.v1.Operations/ListQueues                read operate administer root node
 /reprise.v1.Operations/GetQueue                  read operate administer root node
@@ -347,32 +332,31 @@ func controlWithFiles(t *testing.T, file, audit string, moreLines ...string) (*a
 // Whoever may purge an instance may purge many, and nobody else.
 func TestPurgingJobNeedsAdministrator(t *testing.T) {
 	s := &Server{access: &access.Control{}}
-	for action, role := range map[string]access.Role{"cancel": access.Operate, "purge": access.Administer} {
-		req := &reprisev1.StartJobRequest{Change: &reprisev1.Change{Action: action}}
-		if c := s.callOf(t.Context(), reprisev1.JobService_StartJob_FullMethodName, req); c.Needs.Role != role {
+	for action, role := range map[history.Action]access.Role{history.Cancel: access.Operate, history.Purge: access.Administer} {
+		job := api.JobParams{Change: history.Change{Action: action}}
+		if c := s.callOf(t.Context(), api.StartJob.GRPCMethod(), &operationRequest{op: api.StartJob.Operation, value: job}); c.Needs.Role != role {
 			t.Errorf("a job to %s needs %v, want %v", action, c.Needs.Role, role)
+		}
+		if need := api.PreviewJob.NeedFor(api.JobPreviewParams{JobParams: job}); need != reader {
+			t.Errorf("its dry run needs %+v", need)
 		}
 	}
 }
 
 // The audit log says what a job was started for.
 func TestSubjectOfJob(t *testing.T) {
-	got := subjectOf(&reprisev1.StartJobRequest{Change: &reprisev1.Change{Action: "purge"}}, &reprisev1.StartJobResponse{JobId: "j1", Matched: 7})
-	if want := "j1: purge 7 instances"; got.Job != want {
-		t.Errorf("%q, want %q", got.Job, want)
-	}
-	refused := subjectOf(&reprisev1.StartJobRequest{Change: &reprisev1.Change{Action: "purge"}}, nil)
-	if want := "purge"; refused.Job != want {
-		t.Errorf("%q, want %q", refused.Job, want)
+	req := &operationRequest{value: api.JobParams{Filter: history.Filter{Name: "o"}, Change: history.Change{Action: history.Purge}}}
+	for id, answer := range map[string]any{"j1": operationAnswer{value: api.StartedJob{ID: "j1"}}, "": nil} {
+		if got, want := subjectOf(req, answer), (access.Subject{Job: id, Change: `{"action":"purge","filter":{"name":"o"}}`}); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
 	}
 }
 
 func TestAuditSaysWhichStepsWereChecked(t *testing.T) {
-	for checks, want := range map[bool]string{true: "checked-until=1970-01-01T00:00:09.123Z", false: ""} {
-		got := subjectOf(&reprisev1.DismissFailedSignalsRequest{InstanceId: "i", Until: wire.FromTime(time.UnixMilli(9123)), Checks: checks}, nil)
-		if got.Change != want || got.Instance != "i" {
-			t.Errorf("got %+v, want %q", got, want)
-		}
+	got := subjectOf(&operationRequest{value: api.DismissParams{ID: "i", Kind: history.UnhandledCheck, Until: time.UnixMilli(9123).UTC()}}, nil)
+	if want := `{"kind":"check","until":"1970-01-01T00:00:09.123Z"}`; got.Change != want || got.Instance != "i" {
+		t.Errorf("got %+v, want %q", got, want)
 	}
 }
 

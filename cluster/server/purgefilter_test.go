@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
@@ -20,7 +21,7 @@ import (
 // oneJob is a cluster with one job.
 type oneJob struct {
 	idle
-	view    jobs.View
+	view    api.Job
 	started cluster.JobRequest
 }
 
@@ -29,13 +30,13 @@ func (b *oneJob) StartJob(_ context.Context, r cluster.JobRequest) (int64, error
 	return 3, nil
 }
 
-func (b *oneJob) Job(_ context.Context, _ history.TaskHub, _ history.InstanceID) (jobs.View, error) {
+func (b *oneJob) Job(_ context.Context, _ history.TaskHub, _ history.InstanceID) (api.Job, error) {
 	return b.view, nil
 }
 
 // A purge by filter is a job, which the call waits for. Without statuses it takes those that have ended.
 func TestPurgeByFilter(t *testing.T) {
-	b := &oneJob{view: jobs.View{Status: history.Completed, Progress: jobs.Progress{Done: 3}}}
+	b := &oneJob{view: api.Job{Status: history.Completed, Done: 3}}
 	_, conn := dial(t, &fake{
 		others: others{b},
 		wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
@@ -74,7 +75,7 @@ func TestPurgeByFilterThatDoesNotFinish(t *testing.T) {
 		{history.Completed, 1, "at least 2 of 3"},
 	} {
 		_, conn := dial(t, &fake{
-			others: others{&oneJob{view: jobs.View{Job: jobs.Job{Matched: 3}, Status: c.status, Progress: jobs.Progress{Done: 2, Failed: c.failed}}}},
+			others: others{&oneJob{view: api.Job{Matched: 3, Status: c.status, Done: 2, Failed: c.failed}}},
 			wait:   func(context.Context, leader.WaitRequest) (leader.Instance, error) { return leader.Instance{}, nil },
 		})
 		answer, err := durabletask.NewTaskHubSidecarServiceClient(conn).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{

@@ -5,6 +5,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,10 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -48,10 +48,14 @@ func TestRewindInstance(t *testing.T) {
 
 func TestAuditHasTheDecisions(t *testing.T) {
 	g := &history.Guard{From: "3", Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}
-	change := wire.FromChange(history.Change{Action: history.Rewind, Undone: history.KeepUndone.AllowRepeats(), Guard: g})
-	for _, req := range []any{&reprisev1.StartJobRequest{Change: change}, &durabletask.RewindInstanceRequest{Undone: change.Undone, Guard: change.Guard}} {
-		if got, want := subjectOf(req, nil).Change, `undone=keep allow-repeats from="3" ignore="mail"`; got != want {
+	undone := history.KeepUndone.AllowRepeats()
+	for _, req := range []any{api.JobParams{Change: history.Change{Undone: undone, Guard: g}}, api.RewindParams{Undone: undone, Guard: g}} {
+		got := subjectOf(&operationRequest{value: req}, nil).Change
+		if want := `"guard":{"decisions":[{"choice":"ignore","step":"mail"}],"from":"3"},"undone":"keep+repeats"`; !strings.Contains(got, want) {
 			t.Errorf("%T: %s, want %s", req, got, want)
 		}
+	}
+	if got := subjectOf(&durabletask.RewindInstanceRequest{Undone: string(undone)}, nil).Change; got != "undone=keep allow-repeats" {
+		t.Errorf("in the Durable Task protocol: %s", got)
 	}
 }

@@ -18,7 +18,7 @@ func (s *taskHubService) SuspendInstance(ctx context.Context, m *durabletask.Sus
 	if err != nil {
 		return nil, err
 	}
-	req := leader.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Recurse: !m.GetWithoutChildren(), Identity: who}
+	req := leader.SuspendRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Recurse: true, Identity: who}
 	if err := s.backend.Suspend(ctx, req); err != nil {
 		return nil, fmt.Errorf("suspend %q: %w", ref.ID, err)
 	}
@@ -37,7 +37,7 @@ func (s *taskHubService) ResumeInstance(ctx context.Context, m *durabletask.Resu
 	return &emptypb.Empty{}, nil
 }
 
-// RestartInstance starts an instance again with its old input. Our own client chooses a new ID itself,
+// RestartInstance starts an instance again with its old input. A client of release 0.6 chooses a new ID itself,
 // so that it can repeat the call.
 func (s *taskHubService) RestartInstance(ctx context.Context, m *durabletask.RestartInstanceRequest) (*durabletask.RestartInstanceResponse, error) {
 	ref, who, err := changedInstance(ctx, m.GetInstanceId())

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +14,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
@@ -63,10 +66,17 @@ func TestGivenBoundIsABound(t *testing.T) {
 			if err != nil || len(ids.GetInstanceIds()) != c.want {
 				t.Errorf("IDs from %v to %v: %v, %v", c.from, c.to, ids, err)
 			}
-			filter := &reprisev1.InstanceFilter{Changed: &reprisev1.Period{From: c.from, To: c.to}}
-			count, err := reprisev1.NewListServiceClient(conn).CountInstances(ctx, &reprisev1.CountInstancesRequest{Filter: filter})
-			if err != nil || count.GetGroups()[""] != int64(c.want) {
-				t.Errorf("count from %v to %v: %v, %v", c.from, c.to, count, err)
+			period := map[string]time.Time{}
+			for name, at := range map[string]*timestamppb.Timestamp{"from": c.from, "to": c.to} {
+				if at != nil {
+					period[name] = at.AsTime()
+				}
+			}
+			var count wrapperspb.BytesValue
+			request := fmt.Appendf(nil, `{"filter":{"changed":%s}}`, orPanic(json.Marshal(period)))
+			err = conn.Invoke(ctx, api.CountInstances.GRPCMethod(), wrapperspb.Bytes(request), &count)
+			if err != nil || strings.Contains(string(count.Value), `"":1`) != (c.want == 1) {
+				t.Errorf("count from %v to %v: %s, %v", c.from, c.to, count.Value, err)
 			}
 		}
 		purged, err := sdk.PurgeInstances(ctx, &durabletask.PurgeInstancesRequest{Request: &durabletask.PurgeInstancesRequest_PurgeInstanceFilter{

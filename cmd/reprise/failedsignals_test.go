@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/history"
@@ -20,7 +21,7 @@ import (
 // outcomeBackend has an entity without a state whose signals have failed.
 type outcomeBackend struct {
 	*backend
-	dismissed chan leader.DismissRequest
+	dismissed chan api.DismissParams
 }
 
 var twoFailedSignals = []history.FailedSignal{
@@ -38,23 +39,27 @@ func (outcomeBackend) CallEntity(ctx context.Context, r leader.CallRequest) (his
 	return history.OperationResult{Result: r.Input}, nil
 }
 
-func (outcomeBackend) Unhandled(_ context.Context, q cluster.UnhandledQuery) (cluster.FailedSignalsList, error) {
+func listUnhandled(q api.UnhandledParams) (api.UnhandledList, error) {
 	all := slices.Concat(twoFailedSignals, twoFailedSignals)
 	all[0].Kind, all[1].Kind, all[2].Kind, all[3].Kind = history.UnhandledSignal, history.UnhandledSignal, history.UnhandledEvent, history.UnhandledUnread
 	all[2].Entity, all[3].Entity = "Order-1", "Order-10"
-	return cluster.FailedSignalsList{Signals: slices.DeleteFunc(all, func(u history.Unhandled) bool {
+	return api.UnhandledList{Items: slices.DeleteFunc(all, func(u history.Unhandled) bool {
 		f := q.Filter
-		return !slices.Contains(f.Kinds, u.Kind) || !strings.HasPrefix(string(u.Entity), string(f.IDPrefix)) || f.ID != "" && f.ID != u.Entity
+		return len(f.Kinds) > 0 && !slices.Contains(f.Kinds, u.Kind) || !strings.HasPrefix(string(u.Entity), string(f.IDPrefix)) || f.ID != "" && f.ID != u.Entity
 	})}, nil
 }
 
-func (b outcomeBackend) DismissFailedSignals(_ context.Context, r leader.DismissRequest) error {
-	b.dismissed <- r
-	return nil
-}
-
-func (outcomeBackend) DescribeEntity(_ context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
-	return history.EntityDetail{ID: ref.ID, Failed: twoFailedSignals, FailedCount: 5}, nil
+func (b outcomeBackend) Operations() api.Handlers {
+	h := b.backend.Operations()
+	answers(h, api.ListUnhandled, listUnhandled)
+	answers(h, api.Dismiss, func(p api.DismissParams) (api.None, error) {
+		b.dismissed <- p
+		return api.None{}, nil
+	})
+	answers(h, api.DescribeEntity, func(e api.OneEntity) (history.EntityDetail, error) {
+		return history.EntityDetail{ID: e.ID, Failed: twoFailedSignals, FailedCount: 5}, nil
+	})
+	return h
 }
 
 func TestCallAndFailedSignalCommands(t *testing.T) {
@@ -62,7 +67,7 @@ func TestCallAndFailedSignalCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := outcomeBackend{&backend{}, make(chan leader.DismissRequest, 8)}
+	b := outcomeBackend{&backend{}, make(chan api.DismissParams, 8)}
 	s := server.NewFor(b, server.Config{Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	t.Cleanup(func() { s.Stop(t.Context()) })
@@ -103,12 +108,12 @@ func TestCallAndFailedSignalCommands(t *testing.T) {
 		t.Fatalf("%d requests to dismiss, want 4", len(b.dismissed))
 	}
 	for range 2 {
-		if r := <-b.dismissed; r.Entity.ID != "@counter@a" || !r.Until.Equal(twoFailedSignals[0].Time) {
+		if r := <-b.dismissed; r.ID != "@counter@a" || !r.Until.Equal(twoFailedSignals[0].Time) {
 			t.Errorf("dismissed %+v", r)
 		}
 	}
 	for _, id := range []history.InstanceID{"Order-1", "Order-10"} {
-		if r := <-b.dismissed; r.Entity.ID != id || r.Unread != (id == "Order-10") {
+		if r := <-b.dismissed; r.ID != id || (r.Kind == history.UnhandledUnread) != (id == "Order-10") {
 			t.Errorf("dismissed %+v, want the events for %s", r, id)
 		}
 	}

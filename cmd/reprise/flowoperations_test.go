@@ -71,5 +71,6 @@ func (b *scheduleBackend) bindSchedules(h api.Handlers) {
 func (b *backend) Operations() api.Handlers {
 	h := api.Handlers{}
 	b.bindAdmin(h)
+	b.bindRuns(h)
 	return h
 }

@@ -1,27 +1,27 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (b *backend) Fork(_ context.Context, r cluster.ForkRequest) (int64, error) {
-	switch _, err := b.instance(r.Instance.ID); {
+func (b *backend) fork(r api.ForkParams) (api.Forked, error) {
+	switch _, err := b.instance(r.ID); {
 	case err != nil:
-		return 0, err
-	case r.As == "i":
-		return 0, leader.ErrExists
+		return api.Forked{}, err
+	case r.NewID == "i":
+		return api.Forked{}, leader.ErrExists
 	case r.Event == 12 && !r.Undone.AllowsRepeats():
-		return 0, fmt.Errorf("%w: add --allow-repeats", leader.ErrNotForkable)
+		return api.Forked{}, fmt.Errorf("%w: add --allow-repeats", leader.ErrNotForkable)
 	case r.Event == 9:
-		return 0, fmt.Errorf("%w: it waits for an entity", leader.ErrNotForkable)
+		return api.Forked{}, fmt.Errorf("%w: it waits for an entity", leader.ErrNotForkable)
 	}
-	return r.Event / 3 * 3, nil
+	return api.Forked{ID: cmp.Or(r.NewID, "0123456789abcdef0123456789abcdef"), Event: int(r.Event / 3 * 3)}, nil
 }
 
 func TestFork(t *testing.T) {

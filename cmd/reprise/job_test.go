@@ -1,22 +1,20 @@
 package main
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 )
 
-// Job returns a job that has ended.
-func (b *backend) Job(_ context.Context, hub history.TaskHub, id history.InstanceID) (cluster.Job, error) {
-	j := cluster.Job{ID: id, Status: history.Completed, Created: time.Unix(1, 0)}
-	j.Progress.Done, j.Progress.Skipped = 2, 1
-	j.Job.Hub, j.Job.Matched, j.Job.Caller, j.Job.Filter = hub, 3, "alice", history.Filter{Name: "boat"}
-	j.Job.Change = history.Change{Action: history.Purge, Reason: "old", Recursive: true}
-	return j, nil
+// endedJob returns a job that has ended.
+func endedJob(j api.OneJob) (api.Job, error) {
+	return api.Job{
+		ID: j.ID, Status: history.Completed, Created: time.Unix(1, 0), Matched: 3, Done: 2, Skipped: 1, Caller: "alice",
+		Filter: history.Filter{Name: "boat"}, Change: history.Change{Action: history.Purge, Reason: "old", Recursive: true},
+	}, nil
 }
 
 func TestShowJob(t *testing.T) {

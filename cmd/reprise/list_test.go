@@ -1,61 +1,53 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// lists answers with the filter that it got.
-type lists struct{}
-
-func (lists) Instances(_ context.Context, q cluster.InstancesQuery) (list cluster.InstancesList, err error) {
+func listInstances(q api.ListParams) (list api.InstanceList, err error) {
 	switch q.Filter.Name {
 	case "old":
 		return list, fmt.Errorf("%w: run \"reprise cluster upgrade\"", cluster.ErrNeedsUpgrade)
 	case "shiip", "ship":
 		return list, nil
 	}
-	in := leader.Instance{Ref: leader.InstanceRef{ID: "a"}, Name: "o", Created: time.Unix(1, 0), Status: history.Failed, Failure: &history.Failure{Message: "no stock"}}
+	in := api.RunStatus{ID: "a", Name: "o", Created: time.Unix(1, 0), Status: history.Failed, Failure: &history.Failure{Message: "no stock"}}
 	if q.Cursor == "" {
 		list.Cursor = "next"
 		in.Tags = map[string]string{"shop": "north", "a\tb": ""}
 	} else {
-		in.Ref.ID = "b"
+		in.ID = "b"
 	}
-	list.Instances = []*leader.Instance{&in}
+	list.Instances = []api.RunStatus{in}
 	return list, nil
 }
 
-func (lists) CountInstances(_ context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error) {
+func countInstances(q api.CountParams) (api.InstanceCounts, error) {
 	f := q.Filter
 	switch {
 	case f.Name == "ship" && q.By == history.GroupByStatus && len(f.Status) == 0:
-		return cluster.InstanceCounts{Groups: map[string]int64{"Completed": 7, "Running": 1}}, nil
+		return api.InstanceCounts{Groups: map[string]int64{"Completed": 7, "Running": 1}}, nil
 	case f.Name == "ship" && q.By == history.GroupByCause:
-		return cluster.InstanceCounts{Groups: map[string]int64{"event:approved": 3, "timer": 1}}, nil
+		return api.InstanceCounts{Groups: map[string]int64{"event:approved": 3, "timer": 1}}, nil
 	case f.Name == "boat":
-		return cluster.InstanceCounts{Groups: map[string]int64{"Completed": 2, "Failed": 1}}, nil
+		return api.InstanceCounts{Groups: map[string]int64{"Completed": 2, "Failed": 1}}, nil
 	case f.Name == "shiip", f.Name == "ship", f.Parent == "live", f.Parent == "failed":
-		return cluster.InstanceCounts{}, nil
+		return api.InstanceCounts{}, nil
 	case q.By == history.GroupByName:
-		return cluster.InstanceCounts{Groups: map[string]int64{"ship": 8}}, nil
+		return api.InstanceCounts{Groups: map[string]int64{"ship": 8}}, nil
 	}
 	text := fmt.Sprint(q.By, f.Status, f.Name, f.Version, f.IDPrefix, f.Tags, f.Parent, f.WaitsFor, f.Failure)
 	if q.By == "" {
 		text = ""
 	}
-	return cluster.InstanceCounts{Groups: map[string]int64{text: 7}, Incomplete: f.Name == "upgraded"}, nil
-}
-
-func (lists) EndedInstances(context.Context, cluster.EndedQuery) (cluster.EndedList, error) {
-	return cluster.EndedList{}, nil
+	return api.InstanceCounts{Groups: map[string]int64{text: 7}, Incomplete: f.Name == "upgraded"}, nil
 }
 
 func TestListCommands(t *testing.T) {

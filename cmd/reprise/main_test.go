@@ -41,11 +41,9 @@ func try(t *testing.T, stdin string, args ...string) outcome {
 
 // backend answers for the instances of the tests.
 type backend struct {
-	steered
 	started chan leader.StartRequest
 	entityBackend
 	asked
-	lists
 	backupBackend
 	repairBackend
 	hubBackend
@@ -99,11 +97,6 @@ func (b *backend) StartInstance(_ context.Context, r leader.StartRequest) (leade
 	return leader.StartAnswer{Execution: r.Execution, Started: true}, nil
 }
 
-func (b *backend) Terminate(_ context.Context, r leader.TerminateRequest) error {
-	_, err := b.instance(r.Instance.ID)
-	return err
-}
-
 func (b *backend) Cancel(_ context.Context, r leader.CancelRequest) error {
 	if err := history.ValidateReason(r.Reason); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
@@ -155,10 +148,6 @@ func (*backend) Streams(context.Context, leader.StreamsRequest) ([]history.Strea
 	return nil, nil
 }
 
-func (b *backend) Workers(context.Context, history.TaskHub) ([]history.Worker, error) {
-	return nil, nil
-}
-
 func (b *backend) Describe(context.Context) (cluster.Description, error) {
 	return cluster.Description{
 		ID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
@@ -170,7 +159,7 @@ func (b *backend) Describe(context.Context) (cluster.Description, error) {
 // serve serves a backend on a port and names it in the environment.
 func serve(t *testing.T) *backend {
 	t.Helper()
-	b := &backend{started: make(chan leader.StartRequest, 16), repairBackend: repairBackend{make(chan leader.ResolveRequest, 1)}, entityBackend: entityBackend{make(chan leader.SignalRequest, 16)}}
+	b := &backend{started: make(chan leader.StartRequest, 16), repairBackend: repairBackend{make(chan api.ResolveParams, 1)}, entityBackend: entityBackend{make(chan leader.SignalRequest, 16)}}
 	serveBackend(t, b)
 	return b
 }

@@ -1,21 +1,25 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // StartJob refuses all jobs but one, and says what their callers expect.
-func (b *backend) StartJob(_ context.Context, r cluster.JobRequest) (int64, error) {
-	if r.Filter.Name == "boat" {
-		return 3, nil
+func startJob(p api.JobParams) (api.StartedJob, error) {
+	if p.Filter.Name == "boat" {
+		return api.StartedJob{ID: "j1", Matched: 3}, nil
 	}
-	return 0, fmt.Errorf("%w: expected %d, confirmed %v", cluster.ErrUnconfirmed, r.Expected, r.Confirmed)
+	expected := "nothing"
+	if p.Expected != nil {
+		expected = fmt.Sprint(*p.Expected)
+	}
+	return api.StartedJob{}, fmt.Errorf("%w: expected %s, confirmed %v", cluster.ErrUnconfirmed, expected, p.AnyNumber)
 }
 
 // A script may have counted no orchestrations. Then --expect 0 must not change those that came since.
@@ -23,9 +27,9 @@ func TestExpect(t *testing.T) {
 	serve(t)
 	for args, want := range map[string]string{
 		"":           "would terminate 7 orchestrations",
-		"--yes":      "expected 0, confirmed true",
+		"--yes":      "expected nothing, confirmed true",
 		"--expect=7": "expected 7, confirmed false",
-		"--expect=0": "expected -1, confirmed false",
+		"--expect=0": "expected 0, confirmed false",
 	} {
 		got := try(t, "", strings.Fields("terminate --status running "+args)...)
 		if got.code != cli.ExitRefused || !strings.Contains(got.stderr, want) {

@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
-	"github.com/reprise-run/reprise/history"
 )
 
 func TestNowAndCode(t *testing.T) {
@@ -45,10 +44,6 @@ type leveled struct {
 	*backend
 	level int
 	err   error // of its description
-}
-
-func (leveled) Overview(context.Context, history.TaskHub) (history.Overview, error) {
-	return history.Overview{}, nil
 }
 
 func (b leveled) Operations() api.Handlers {

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (b *backend) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
+func (b *backend) describeEntity(ctx context.Context, c api.Call, p api.OneEntity) (history.EntityDetail, error) {
+	ref := c.Instance(p.ID)
 	e, err := b.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
 	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: history.JSONPayload(e.State), Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
 	if ref.ID == "@counter@locked" {
@@ -54,6 +56,7 @@ func TestDryRunWithAnID(t *testing.T) {
 		{"suspend t --dry-run", cli.ExitOK, "until it is resumed"},
 		{"resume t --dry-run", cli.ExitRefused, "Only a suspended"},
 		{"retry t 7 --dry-run", cli.ExitRefused, "Task 7 is not a pending activity"},
+		{"resolve t 7 --result 1 --dry-run", cli.ExitRefused, "Task 7 is not a pending activity"},
 		{"restart t --dry-run -o json", cli.ExitRefused, `"refusal"`},
 		{"restart t --id u --dry-run", cli.ExitOK, "another ID"},
 		{"rewind u --dry-run", cli.ExitNotFound, "no such instance"},

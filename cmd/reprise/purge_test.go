@@ -1,27 +1,27 @@
 package main
 
 import (
-	"context"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Purge purges one instance, or three with children.
-func (b *backend) Purge(_ context.Context, r leader.PurgeRequest, children bool) (int64, error) {
-	in, err := b.instance(r.Instance.ID)
+func (b *backend) purge(p api.PurgeParams) (api.Purged, error) {
+	in, err := b.instance(p.ID)
 	switch {
 	case err != nil:
-		return 0, err
+		return api.Purged{}, err
 	case in.Status == history.Running:
-		return 0, leader.ErrNotEnded
-	case children:
-		return 3, nil
+		return api.Purged{}, leader.ErrNotEnded
+	case p.Recursive:
+		return api.Purged{Count: 3}, nil
 	}
-	return 1, nil
+	return api.Purged{Count: 1}, nil
 }
 
 func TestPurgeCommand(t *testing.T) {

@@ -1,26 +1,22 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (b *backend) Rewind(_ context.Context, r leader.RewindRequest) error {
-	in, err := b.instance(r.Instance.ID)
+func (b *backend) rewind(r api.RewindParams) (api.None, error) {
+	in, err := b.instance(r.ID)
 	if err == nil && in.Status != history.Failed {
 		err = fmt.Errorf("%w: it has not failed; it is %s (%s)", leader.ErrNotRewindable, in.Status, r.Reason)
 	}
-	return err
-}
-
-func (*backend) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
-	return history.Preview{Plan: &history.Plan{Guarded: true}}, nil
+	return api.None{}, err
 }
 
 func TestRewind(t *testing.T) {

@@ -1,42 +1,31 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
 )
 
-// steered suspends, resumes and restarts instances in the tests.
-type steered struct{}
-
-func (steered) Suspend(_ context.Context, r leader.SuspendRequest) error {
-	return steer(r.Instance, r.Identity, r.Reason)
-}
-
-func (steered) Resume(_ context.Context, r leader.ResumeRequest) error {
-	return steer(r.Instance, r.Identity, r.Reason)
-}
-
-func steer(ref leader.InstanceRef, who leader.RequestIdentity, reason string) error {
+func steer(id history.InstanceID, reason string) (api.None, error) {
 	switch {
-	case ref.ID == "none":
-		return leader.ErrNotFound
-	case who.ID == "" || reason != "check":
-		return errors.New("the request lacks something")
+	case id == "none":
+		return api.None{}, api.ErrNotFound
+	case reason != "check":
+		return api.None{}, errors.New("the request lacks its reason")
 	}
-	return nil
+	return api.None{}, nil
 }
 
-func (steered) Restart(_ context.Context, r cluster.RestartRequest) (leader.StartAnswer, error) {
-	if r.As == "live" {
-		return leader.StartAnswer{}, leader.ErrNotEnded
+func restart(p api.RestartParams) (api.OneInstance, error) {
+	if as := cmp.Or(p.NewID, p.ID); as != "live" && p.AllowRepeats {
+		return api.OneInstance{ID: as}, nil
 	}
-	return leader.StartAnswer{Execution: r.Execution, Started: true}, nil
+	return api.OneInstance{}, api.ErrNotEnded
 }
 
 func TestSteeringCommands(t *testing.T) {

@@ -9,12 +9,13 @@ import (
 func FromCauses(causes []history.Cause) []*reprisev1.Cause {
 	var all []*reprisev1.Cause
 	for _, c := range causes {
-		all = append(all, fromCause(c))
+		all = append(all, FromCause(c))
 	}
 	return all
 }
 
-func fromCause(c history.Cause) *reprisev1.Cause {
+// FromCause returns the wire form of a cause.
+func FromCause(c history.Cause) *reprisev1.Cause {
 	return &reprisev1.Cause{
 		Kind: reprisev1.WaitKind(c.Kind), Target: c.Target, Name: c.Name, Version: c.Version, Task: c.Task,
 		Since: FromTime(c.Since), Until: FromTime(c.Until), Reason: text(c.Reason), Began: FromTime(c.Began),
@@ -30,12 +31,13 @@ func fromCause(c history.Cause) *reprisev1.Cause {
 func Causes(m []*reprisev1.Cause) []history.Cause {
 	var all []history.Cause
 	for _, c := range m {
-		all = append(all, cause(c))
+		all = append(all, Cause(c))
 	}
 	return all
 }
 
-func cause(c *reprisev1.Cause) history.Cause {
+// Cause is the inverse of [FromCause].
+func Cause(c *reprisev1.Cause) history.Cause {
 	return history.Cause{
 		Kind: history.WaitKind(c.GetKind()), Target: c.GetTarget(), Name: c.GetName(), Version: c.GetVersion(), Task: c.Task,
 		Since: Time(c.GetSince()), Until: Time(c.GetUntil()), Reason: c.GetReason(), Began: Time(c.GetBegan()),

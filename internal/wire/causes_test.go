@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/why"
 )
 
 // Every field of a cause reaches the client.
@@ -30,15 +29,5 @@ func TestCauses(t *testing.T) {
 	}
 	if got := Untaken(FromUntaken([]history.Untaken{untaken})); !reflect.DeepEqual(got, []history.Untaken{untaken}) {
 		t.Errorf("got %+v\nwant %+v", got, untaken)
-	}
-}
-
-func TestWhy(t *testing.T) {
-	want := why.Answer{
-		Chain: []why.Link{{Instance: "a", Cause: history.Cause{Kind: history.WaitsForUnlock, Target: "b"}, Others: 2}}, Cycle: true,
-		Sentences: []string{"s"}, Advice: []why.Advice{{Text: "t", Command: []string{"reprise", "cluster"}}},
-	}
-	if got := Why(FromWhy(want)); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

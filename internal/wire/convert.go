@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -18,9 +17,6 @@ func Convert(c api.Conversion, m protoreflect.Message) {
 		proto.Reset(details)
 		proto.Merge(details, converted)
 		return
-	}
-	if item, ok := m.Interface().(*reprisev1.FailedSignal); ok && !c.Omits { // or its input would seem to be cut
-		defer func(stored int) { item.InputBytes += int64(len(item.Input) - stored) }(len(item.Input))
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

@@ -16,7 +16,7 @@ const PlainOnPurpose = "reprise-plain-on-purpose"
 // for a termination, which nodes put into their own texts.
 func HoldsPayload(f protoreflect.FieldDescriptor) bool {
 	switch f.Name() {
-	case "input", "new_input", "result", "data", "progress", "state", "serialized_state", "custom_status", "items":
+	case "input", "result", "data", "progress", "state", "serialized_state", "custom_status", "items":
 		return true
 	case "output":
 		return f.ContainingMessage().Name() != "TerminateRequest"

@@ -1,14 +1,10 @@
 package wire
 
 import (
-	"cmp"
-	"strings"
-
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 )
 
 // This file has what nodes and clients of release 0.6 send or need during an upgrade. In that release, some protections
@@ -26,21 +22,4 @@ func keepLastResult(m *reprisev1.ScheduleSpec) {
 func setReserved(m proto.Message, field protowire.Number, value uint64) {
 	r := m.ProtoReflect()
 	r.SetUnknown(protowire.AppendVarint(protowire.AppendTag(r.GetUnknown(), field, protowire.VarintType), value))
-}
-
-// unmarkFilter removes the marks that 0.6 puts before waits_for in a filter with a release, or with conditions on tags.
-func unmarkFilter(f *history.Filter) {
-	if f.Release != "" {
-		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, "by-release:")
-	}
-	if len(f.Where) > 0 {
-		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, "tag-conditions:")
-	}
-}
-
-// unmarkRedo reads the action by which 0.6 names a rewind that redoes undone steps.
-func unmarkRedo(c *history.Change) {
-	if c.Action == "rewind and redo" {
-		c.Action, c.Undone = history.Rewind, cmp.Or(c.Undone, history.RedoUndone)
-	}
 }

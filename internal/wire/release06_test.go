@@ -6,8 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -22,14 +20,6 @@ func TestSwitchesAreOnForRelease06(t *testing.T) {
 	} {
 		if got := fmt.Sprintf("%x", []byte(c.m.ProtoReflect().GetUnknown())); got != c.want {
 			t.Errorf("%s: %s, want %s", what, got, c.want)
-		}
-	}
-}
-
-func TestRedoOfRelease06(t *testing.T) {
-	for undone, want := range map[string]history.Undone{"": history.RedoUndone, "redo+repeats": history.RedoUndone.AllowRepeats()} {
-		if got := Change(&reprisev1.Change{Action: "rewind and redo", Undone: undone}); got.Action != history.Rewind || got.Undone != want {
-			t.Errorf("%q: %+v", undone, got)
 		}
 	}
 }

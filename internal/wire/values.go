@@ -80,3 +80,11 @@ func FromTrace(t history.Trace) *durabletask.TraceContext {
 	}
 	return &durabletask.TraceContext{TraceParent: t.Parent, TraceState: FromText(t.State)}
 }
+
+// Bound reads a bound. Unlike [Time], it returns the zero time only if there is no message.
+func Bound(m *timestamppb.Timestamp) time.Time {
+	if m == nil {
+		return time.Time{}
+	}
+	return history.Bound(m.AsTime())
+}

@@ -3,23 +3,12 @@ package jobs
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// View describes a job to its callers.
-type View struct {
-	ID history.InstanceID
-	Job
-	Status    history.Status
-	Created   time.Time
-	Completed time.Time // zero: it has not ended
-	Progress  Progress
-	// Failure is why the job ended early; empty if it did not.
-	Failure string
-}
 
 // tagHub is the tag of a job with the task hub that it changes.
 const tagHub = "hub"
@@ -42,26 +31,31 @@ func Start(id history.InstanceID, execution history.ExecutionID, j Job, identity
 }
 
 // Describe reads a job from its orchestration, which must have its payloads.
-func Describe(in leader.Instance) (View, error) {
+func Describe(in api.Instance) (api.Job, error) {
 	var s State
 	if err := json.Unmarshal(in.Input, &s); err != nil {
-		return View{}, fmt.Errorf("read job %q: %w", in.Ref.ID, err)
+		return api.Job{}, fmt.Errorf("read job %q: %w", in.Ref.ID, err)
 	}
-	v := View{ID: in.Ref.ID, Job: s.Job, Status: in.Status, Created: in.Created, Completed: in.Completed, Progress: s.Progress}
-	progress := in.CustomStatus
+	progress, p := in.CustomStatus, &s.Progress
 	if in.Status == history.Completed {
 		progress = in.Output
 	}
 	if progress != nil {
-		if err := json.Unmarshal(progress, &v.Progress); err != nil {
-			return View{}, fmt.Errorf("read the progress of job %q: %w", in.Ref.ID, err)
+		if err := json.Unmarshal(progress, p); err != nil {
+			return api.Job{}, fmt.Errorf("read the progress of job %q: %w", in.Ref.ID, err)
 		}
 	}
+	j := api.Job{
+		ID: string(in.Ref.ID), Filter: s.Job.Filter, Change: s.Job.Change, Caller: s.Job.Caller,
+		Status: in.Status, Created: in.Created.UTC(), Completed: in.Completed.UTC(),
+		Matched: s.Job.Matched, Done: p.Done, Below: p.Below, Skipped: p.Skipped, Failed: p.Failed, Failures: p.Failures, Plans: p.Plans,
+	}
+	j.WithoutChildren = actions.Of(j.Action).Family && !j.Recursive
 	if in.Status == history.Completed { // those that the job has not found any more are not in its lists
-		v.Progress.Skipped = max(v.Progress.Skipped, v.Matched-v.Progress.Done-v.Progress.Failed)
+		j.Skipped = max(j.Skipped, j.Matched-j.Done-j.Failed)
 	}
 	if in.Failure != nil {
-		v.Failure = in.Failure.Message
+		j.Error = in.Failure.Message
 	}
-	return v, nil
+	return j, nil
 }

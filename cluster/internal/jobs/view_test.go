@@ -21,11 +21,11 @@ func TestDescribe(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := leader.Instance{Ref: start.Instance, Input: start.Input, Tags: start.Tags, Status: history.Running, CustomStatus: progress}
-	if v, err := Describe(in); err != nil || v.Progress.Skipped != 1 || v.Caller != "alice" || !Belongs(in, "h") {
+	if v, err := Describe(in); err != nil || v.Skipped != 1 || v.Caller != "alice" || !Belongs(in, "h") {
 		t.Errorf("while it runs: %+v, %v", v, err)
 	}
 	in.Status, in.CustomStatus, in.Output = history.Completed, nil, progress
-	if v, err := Describe(in); err != nil || v.Progress.Skipped != 3 || v.Progress.Done != 6 {
+	if v, err := Describe(in); err != nil || v.Skipped != 3 || v.Done != 6 {
 		t.Errorf("at its end: %+v, %v", v, err)
 	}
 }

@@ -49,12 +49,27 @@ func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, e
 	if known, err := rp.Job(ctx, r.Hub, r.ID); err == nil || !errors.Is(err, leader.ErrNotFound) {
 		return known.Matched, err // an earlier attempt of this request has started it
 	}
+	if matched, err = rp.prepareJob(ctx, &r); err != nil {
+		return matched, err
+	}
+	start, err := jobs.Start(r.ID, r.Execution, jobs.Job{Hub: r.Hub, Filter: r.Filter, Change: r.Change, Matched: matched, Caller: r.Caller}, r.Identity)
+	if err != nil {
+		return matched, err
+	}
+	_, err = rp.runs.StartInstance(ctx, start)
+	return matched, err
+}
+
+// prepareJob gives a request the filter and the change that its job stores, and checks whether that may start. It also
+// returns the number of matching instances with a refusal because of that number.
+func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64, err error) {
 	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
 		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	if err := rp.checkRewindOptions(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
 	}
+	r.Change.Activity = ""
 	if actions.Of(r.Change.Action).Activities {
 		if rp.layouts.FormatLevel() < history.RepairLevel {
 			return 0, fmt.Errorf("%w before a job can %s activities", local.ErrNeedsUpgrade, r.Change.Action)
@@ -78,31 +93,23 @@ func (rp *Repairs) StartJob(ctx context.Context, r JobRequest) (matched int64, e
 	case r.Expected == 0 && !r.Confirmed && matched > Unconfirmed:
 		return matched, fmt.Errorf("%w: %d instances match, which is more than %d", ErrUnconfirmed, matched, Unconfirmed)
 	}
-	start, err := jobs.Start(r.ID, r.Execution, jobs.Job{Hub: r.Hub, Filter: r.Filter, Change: r.Change, Matched: matched, Caller: r.Caller}, r.Identity)
-	if err != nil {
-		return matched, err
-	}
-	_, err = rp.runs.StartInstance(ctx, start)
-	return matched, err
+	return matched, nil
 }
 
-// Job is a bulk job with its progress.
-type Job = jobs.View
-
 // Job describes a job of a task hub. Error: [leader.ErrNotFound].
-func (rp *Repairs) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (Job, error) {
+func (rp *Repairs) Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error) {
 	in, err := rp.runs.Status(ctx, leader.StatusRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Payloads: true})
 	if err == nil && !jobs.Belongs(in, hub) {
 		err = leader.ErrNotFound
 	}
 	if err != nil {
-		return Job{}, err
+		return api.Job{}, err
 	}
 	return jobs.Describe(in)
 }
 
 // Jobs lists the jobs of a task hub, the newest first. cursor is that of the page before.
-func (rp *Repairs) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []Job, next string, err error) {
+func (rp *Repairs) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (all []api.Job, next string, err error) {
 	list, err := rp.runs.Instances(ctx, InstancesQuery{Hub: jobs.Hub, Filter: jobs.OfHub(hub), Payloads: true, Cursor: cursor})
 	if err != nil {
 		return nil, "", err

@@ -21,6 +21,7 @@ func (m *Rooms) bindOperations() api.Handlers {
 	m.bindRepairs(h)
 	m.bindPreviews(h)
 	m.bindUnhandled(h)
+	m.bindJobs(h)
 	m.bindLimiters(h)
 	m.bindQueues(h)
 	m.bindSchedules(h)

@@ -64,7 +64,7 @@ func TestJobThroughCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		job, err := w.nodes["a"].Job(w.within(time.Minute), r.Hub, "job")
-		if err != nil || job.Status != history.Completed || job.Matched != count || job.Progress.Done != count || job.Progress.Skipped+job.Progress.Failed > 0 {
+		if err != nil || job.Status != history.Completed || job.Matched != count || job.Done != count || job.Skipped+job.Failed > 0 {
 			t.Errorf("%+v, %v", job, err)
 		}
 		running := cluster.CountQuery{Hub: r.Hub, Filter: r.Filter}
@@ -132,7 +132,7 @@ func TestJobActions(t *testing.T) {
 			}
 			time.Sleep(time.Second) // until the orchestrators have ended that were canceled
 			job, err := n.Job(w.within(time.Minute), hub, history.InstanceID(id))
-			if err != nil || job.Progress.Done != job.Matched || job.Matched == 0 {
+			if err != nil || job.Done != job.Matched || job.Matched == 0 {
 				t.Errorf("%s: %+v, %v", step.change.Action, job, err)
 			}
 			if got, err := n.CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: hub, By: history.GroupByStatus}); err != nil || !maps.Equal(got.Groups, step.then) {
@@ -176,7 +176,7 @@ func TestJobThroughLongOutage(t *testing.T) {
 			t.Fatal(err)
 		}
 		job, err := w.nodes["a"].Job(w.within(time.Minute), r.Hub, "job")
-		if err != nil || job.Matched != count || job.Progress.Done != count {
+		if err != nil || job.Matched != count || job.Done != count {
 			t.Errorf("%+v, %v", job, err)
 		}
 		if left, err := w.nodes["a"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: r.Hub, Filter: r.Filter}); err != nil || left.Groups[""] != 0 {
@@ -268,7 +268,7 @@ func TestJobWaitsForLimits(t *testing.T) {
 		if _, err := n.Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: "job"}, Ended: true}); err != nil {
 			t.Fatal(err)
 		}
-		if job, err := n.Job(w.within(time.Minute), hub, "job"); err != nil || job.Progress.Done != count {
+		if job, err := n.Job(w.within(time.Minute), hub, "job"); err != nil || job.Done != count {
 			t.Errorf("%+v, %v", job, err)
 		}
 	})

@@ -73,7 +73,7 @@ func TestJobWaitsADayForASchedule(t *testing.T) {
 		}
 		for failed, status := range []history.Status{history.Running, history.Completed} {
 			time.Sleep(70 * time.Second) // simulated: it tries once
-			if v, err := n.Job(t.Context(), job.Hub, "j"); err != nil || v.Status != status || v.Progress.Failed != int64(failed) {
+			if v, err := n.Job(t.Context(), job.Hub, "j"); err != nil || v.Status != status || v.Failed != int64(failed) {
 				t.Errorf("%+v, %v; want it to be %v", v, err, status)
 			}
 		}

@@ -169,8 +169,8 @@ func TestPurgingJobCountsChildrenOnce(t *testing.T) {
 			})
 			_, err2 := a.Wait(t.Context(), leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Ended: true})
 			job, err3 := a.Job(t.Context(), "default", id)
-			if err := errors.Join(err, err2, err3); err != nil || job.Progress.Done+job.Progress.Below != 7 {
-				t.Errorf("%s: %+v, %v", id, job.Progress, err)
+			if err := errors.Join(err, err2, err3); err != nil || job.Done+job.Below != 7 {
+				t.Errorf("%s: %+v, %v", id, job, err)
 			}
 		}
 	})

@@ -36,10 +36,10 @@ func (w *testCluster) changeAll(action history.Action, status history.Status) in
 		w.t.Fatalf("job %s: %v", id, err)
 	}
 	job, err := a.Job(w.within(time.Minute), "default", history.InstanceID(id))
-	if err != nil || job.Progress.Done != job.Matched {
+	if err != nil || job.Done != job.Matched {
 		w.t.Fatalf("job %s: %+v, %v", id, job, err)
 	}
-	return job.Progress.Done
+	return job.Done
 }
 
 func TestJobsCleanUpFullDisks(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
@@ -15,7 +16,7 @@ import (
 // Cluster starts and describes jobs, as [cluster.Repairs] does.
 type Cluster interface {
 	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
-	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (jobs.View, error)
+	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error)
 }
 
 // Request says what to purge.
@@ -59,13 +60,13 @@ func Run(ctx context.Context, c Cluster, r Request) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("read job %s, which purges the instances: %w", id, err)
 	}
-	result := Result{Deleted: job.Progress.Done + job.Progress.Below}
+	result := Result{Deleted: job.Done + job.Below}
 	switch {
 	case !job.Status.Ended():
 		result.Running = id
-	case job.Status != history.Completed || job.Progress.Failed > 0:
+	case job.Status != history.Completed || job.Failed > 0:
 		// A job that is canceled does not count the page that it works on.
-		return Result{}, fmt.Errorf("job %s did not finish, but purged at least %d of %d instances; \"reprise job\" says why", id, job.Progress.Done, job.Matched)
+		return Result{}, fmt.Errorf("job %s did not finish, but purged at least %d of %d instances; \"reprise job\" says why", id, job.Done, job.Matched)
 	}
 	return result, nil
 }

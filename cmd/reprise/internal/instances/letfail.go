@@ -2,7 +2,6 @@ package instances
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,17 +26,4 @@ To let it continue instead, deploy the repaired or the previous program.`,
 	}, "why; with filters, the job shows it", func(c *client.Client, ctx context.Context, id history.InstanceID, _ string) error {
 		return c.LetFail(ctx, id)
 	})
-}
-
-// countNotFailing counts the orchestrations that fit a filter, and to which let-fail does not apply.
-func countNotFailing(ctx context.Context, c *client.Client, f client.Filter) (n int64, _ error) {
-	for in, err := range c.List(ctx, f) {
-		if err != nil {
-			return 0, err
-		}
-		if !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
-			n++
-		}
-	}
-	return n, nil
 }

@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -30,7 +30,7 @@ type listJSON struct {
 	// Incomplete is set after an upgrade, until all orchestrations are in the lists.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Sagas is set for the dry run of a rewind.
-	Sagas *bulkrewind.Result `json:"sagas,omitempty"`
+	Sagas *api.RewindSummary `json:"sagas,omitempty"`
 }
 
 // watchPause is how often list --watch asks.

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/chans"
 )
 
@@ -202,22 +203,20 @@ func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f 
 func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, f client.Filter, change client.Change) error {
 	const shown = 20
 	action := change.Action
-	total, err := c.Count(ctx, f)
+	job, err := client.Do(ctx, c, api.PreviewJob, api.JobPreviewParams{
+		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: math.MaxInt64,
+	})
 	if err != nil {
 		return err
 	}
+	total, skipped := job.Matched, job.Skipped
 	page, err := readPage(ctx, c, f, shown, nil)
 	if err != nil {
 		return err
 	}
 	list := listJSONOf(page)
-	if action == history.Rewind {
-		n, err := bulkrewind.Count(ctx, c, f, change, 0)
-		if err != nil {
-			return err
-		}
-		list.Sagas = &n
-		warnUnused(p, n.Unused)
+	if list.Sagas = job.Rewinds; job.Rewinds != nil {
+		warnUnused(p, job.Rewinds.Unused)
 	}
 	if t.Output == "json" {
 		return cli.WriteJSON(p.Stdout, list, true)
@@ -228,14 +227,11 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	var skipped int64
-	if action == history.LetFail {
-		if skipped, err = countNotFailing(ctx, c, f); err != nil {
-			return err
-		}
-	}
 	if p.Note("would %s %d orchestrations; nothing was changed", action, max(total-skipped, 0)); skipped > 0 {
 		p.Note("%d of the %d that fit the filters would be skipped, because they are not parked for a panic", skipped, total)
+	}
+	if job.Refusal != "" {
+		p.Note("%s", job.Refusal)
 	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))

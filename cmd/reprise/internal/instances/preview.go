@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"text/tabwriter"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -22,16 +23,12 @@ func previewOne(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Ta
 
 // previewRestart shows what a restart would do. as is the ID of the new instance, if the user has chosen one.
 func previewRestart(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, id, as string, random bool) error {
-	chosen := as != "" && as != id
-	if chosen {
-		switch _, err := c.Status(ctx, history.InstanceID(as)); {
-		case err == nil:
-			return showPreview(p, t, history.Preview{Refusal: fmt.Sprintf("An instance with the ID %q exists.", as)})
-		case !errors.Is(err, client.ErrNotFound):
-			return err
-		}
+	change := client.Change{Action: history.Restart, NewIDs: random}
+	preview, err := client.Do(ctx, c, api.PreviewChange, api.PreviewParams{ID: history.InstanceID(id), Change: change, NewID: history.InstanceID(as)})
+	if err != nil {
+		return err
 	}
-	return previewOne(ctx, p, c, t, id, client.Change{Action: history.Restart, NewIDs: chosen || random})
+	return showPreview(p, t, preview)
 }
 
 // showPreview prints a preview. A refusal is also an error, so that scripts can test the exit code.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -96,9 +97,7 @@ this name that have failed, and wait for their next attempt or for a repair.`,
 	t.Flags(cmd)
 	result := p.InputFlag(cmd, "result", "what the activity returns; null for nothing")
 	cmd.Flags().StringVar(&message, "failure", "", "`text` of the error with which the activity fails")
-	help := cmd.Long
 	m.flags(cmd) // it leaves the flag --failure as it is
-	cmd.Long = help + filtersHelp
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		failed := cmd.Flags().Changed("failure")
 		switch {
@@ -116,15 +115,22 @@ this name that have failed, and wait for their next attempt or for a repair.`,
 		}
 		id := history.InstanceID(args[0])
 		task, err := taskOf(args)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case m.dryRun:
-			return cli.Usage(`resolve has a dry run only with filters; "reprise why %s" shows what the activity does`, id)
-		case failed:
-			return c.ResolveFailed(ctx, id, task, &history.Failure{Type: "error", Message: message})
 		}
-		return c.Resolve(ctx, id, task, payload)
+		outcome := api.ResolveParams{TaskParams: api.TaskParams{ID: id, Task: &task}, Result: api.Value(payload)}
+		if failed {
+			outcome.Result, outcome.Failure = nil, &history.Failure{Type: "error", Message: message}
+		}
+		if !m.dryRun {
+			_, err := client.Do(ctx, c, api.ResolveActivity, outcome)
+			return err
+		}
+		preview, err := client.Do(ctx, c, api.PreviewResolve, outcome)
+		if err != nil {
+			return err
+		}
+		return showPreview(p, &t, preview)
 	})
 	return cmd
 }

@@ -8,16 +8,16 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
-func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) error {
+func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) error {
 	if n.WithParent > 0 {
 		p.Note("%d of them would be left to the rewinds of their parents", n.WithParent)
 	}
@@ -63,7 +63,7 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 }
 
 // noteUndone says how many orchestrations of a bulk rewind have undone steps.
-func noteUndone(p *cli.Program, n *bulkrewind.Result, choice history.Undone) {
+func noteUndone(p *cli.Program, n *api.RewindSummary, choice history.Undone) {
 	switch choice = choice.Choice(); {
 	case n.Undone == 0:
 	case choice == "":

@@ -1,0 +1,99 @@
+package bulkrewind
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+// Previewer says what the rewind of one orchestration would do.
+type Previewer func(context.Context, history.InstanceID) (history.Preview, error)
+
+// Count previews the rewind of the first limit orchestrations of a list, and sums the plans up. The guard is that of
+// the rewinds.
+func Count(ctx context.Context, list iter.Seq2[*api.Instance, error], of Previewer, guard *history.Guard, limit int64) (api.RewindSummary, error) {
+	n := counter{previewOf: of, guard: guard, todo: make(map[history.InstanceID]history.InstanceID), planned: make(map[history.InstanceID]bool)}
+	n.kept = make(map[history.InstanceID]bool)
+	var children []history.InstanceID // only they are held, because lists have them before their parents
+	for in, err := range list {
+		if err != nil {
+			return api.RewindSummary{}, err
+		}
+		run := in.RunStatus()
+		if n.todo[run.ID] = run.Parent; run.Parent != "" && !run.Parent.IsEntity() {
+			children = append(children, run.ID)
+		} else if err := n.visit(ctx, run.ID); err != nil {
+			return api.RewindSummary{}, err
+		}
+		if n.Checked++; n.Checked == limit {
+			break
+		}
+	}
+	for _, id := range slices.Backward(children) {
+		if err := n.visit(ctx, id); err != nil {
+			return api.RewindSummary{}, err
+		}
+	}
+	n.orderSteps()
+	return n.RewindSummary, nil
+}
+
+type counter struct {
+	sum
+	previewOf Previewer
+	guard     *history.Guard
+	todo      map[history.InstanceID]history.InstanceID // with their parents
+	// planned has the children that the accepted plans name as rewound, and kept those that they keep failed.
+	planned, kept map[history.InstanceID]bool
+}
+
+// visit counts an instance after its parent, whose plan may include it.
+func (n *counter) visit(ctx context.Context, id history.InstanceID) error {
+	parent, open := n.todo[id]
+	if !open {
+		return nil
+	}
+	delete(n.todo, id)
+	if err := n.visit(ctx, parent); err != nil {
+		return err
+	}
+	if n.planned[id] {
+		n.WithParent++
+		return nil
+	}
+	if err := n.preview(ctx, id); !errors.Is(err, api.ErrNotFound) { // otherwise it was purged meanwhile
+		return err
+	}
+	return nil
+}
+
+func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
+	p, err := n.previewOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	if n.kept[id] && p.Plan != nil && (len(p.Plan.Objections) == 0 || rewindways.Above(p.Plan) != nil) {
+		n.WithParent++
+		return nil
+	}
+	n.add(p, n.guard)
+	if p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p) {
+		for _, child := range rewindways.KeptFailed(p.Plan) {
+			n.kept[child] = true
+		}
+		for _, s := range p.Plan.Steps {
+			if s.Instance != id {
+				n.planned[s.Instance] = true
+			}
+			if s.Reason == history.ReasonRewound {
+				n.planned[s.Target] = true
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,2 @@
+// Package bulkrewind says what the rewind of many orchestrations would meet.
+package bulkrewind

@@ -1,0 +1,87 @@
+package bulkrewind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+// sum adds up plans.
+type sum struct {
+	api.RewindSummary
+	plans int64
+}
+
+func (n *sum) add(preview history.Preview, g *history.Guard) {
+	if len(preview.Undone) > 0 {
+		if n.Undone++; rewindways.Refused(preview) {
+			n.Refused++
+		}
+	}
+	p := preview.Plan
+	if p == nil {
+		return
+	}
+	if n.plans++; n.plans == 1 {
+		n.Unused, n.Objections = slices.Clone(p.Unused), make(map[history.Objection]int64)
+	}
+	n.Unused = slices.DeleteFunc(n.Unused, func(d history.Decision) bool { return !slices.Contains(p.Unused, d) })
+	n.Parked = n.Parked || p.Stage == history.PlanParked
+	if p.Uncancels && len(p.Objections) == 0 {
+		n.Uncancels++
+	}
+	for _, code := range p.Objections {
+		n.Objections[code]++
+	}
+	undecided := func(s history.PlannedStep) bool { // the plan of a parked run is from before the decisions
+		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Chooses(c, s.Number, s.Name) })
+	}
+	switch {
+	case len(p.Objections) > 0:
+		if n.Objected++; !slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }) {
+			n.NeedRepeats++
+		}
+	case slices.ContainsFunc(p.Steps, undecided):
+		n.MayPark++
+	}
+	n.MoreSteps += int64(p.MoreSteps)
+	for _, s := range p.Steps {
+		n.addStep(s)
+	}
+	if len(n.Steps) > 10*history.MaxPlannedSteps { // names may contain IDs
+		n.orderSteps()
+	}
+}
+
+func (n *sum) addStep(s history.PlannedStep) {
+	i := slices.IndexFunc(n.Steps, func(g api.StepGroup) bool {
+		return g.Name == s.Name && g.Kind == s.Kind && g.Before == s.Before && g.Fate == s.Fate && g.Reason == s.Reason
+	})
+	if i < 0 {
+		i = len(n.Steps)
+		n.Steps = append(n.Steps, api.StepGroup{Kind: s.Kind, Name: s.Name, Before: s.Before, Fate: s.Fate, Reason: s.Reason, Example: s.Instance})
+	}
+	g := &n.Steps[i]
+	g.Count++
+	for _, choice := range s.Choices {
+		if !slices.Contains(g.Choices, choice) {
+			g.Choices = append(g.Choices, choice)
+		}
+	}
+}
+
+// orderSteps sorts the groups, and drops those for which there is no room.
+func (n *sum) orderSteps() {
+	fates := []history.StepFate{history.FateDecide, history.FateRun, history.FateKeep}
+	slices.SortStableFunc(n.Steps, func(a, b api.StepGroup) int {
+		return cmp.Or(slices.Index(fates, a.Fate)-slices.Index(fates, b.Fate), cmp.Compare(b.Count, a.Count))
+	})
+	room := min(len(n.Steps), history.MaxPlannedSteps)
+	for _, g := range n.Steps[room:] {
+		n.MoreSteps += g.Count
+	}
+	n.Steps = n.Steps[:room]
+}

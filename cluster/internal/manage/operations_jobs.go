@@ -1,0 +1,127 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/bulkrewind"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/history"
+)
+
+func (m *Rooms) bindJobs(h api.Handlers) {
+	api.Bind(h, api.StartJob, func(ctx context.Context, c api.Call, p api.JobParams) (api.StartedJob, error) {
+		if err := checkConsent(p); err != nil {
+			return api.StartedJob{}, err
+		}
+		r := jobRequest(ctx, c, p)
+		matched, err := m.Repairs.StartJob(ctx, r)
+		return api.StartedJob{ID: string(r.ID), Matched: matched}, err
+	})
+	api.Bind(h, api.PreviewJob, func(ctx context.Context, c api.Call, p api.JobPreviewParams) (api.JobPreview, error) {
+		c.Identity.Sent = m.Diagnosis.clock()
+		answer, err := m.Repairs.previewJob(ctx, jobRequest(ctx, c, p.JobParams), cmp.Or(max(p.MaxPlans, 0), defaultPlans))
+		if refusal := checkConsent(p.JobParams); refusal != nil {
+			answer.Refusal = preview.Sentences(refusal.Error())
+		}
+		answer.Refusal = cmp.Or(answer.Refusal, missingRole(ctx, c, p.Action))
+		return answer, err
+	})
+	api.Bind(h, api.GetJob, func(ctx context.Context, c api.Call, p api.OneJob) (api.Job, error) {
+		return m.Repairs.Job(ctx, c.Hub, history.InstanceID(p.ID))
+	})
+	api.Bind(h, api.ListJobs, func(ctx context.Context, c api.Call, p api.JobListParams) (list api.JobList, err error) {
+		list.Jobs, list.Cursor, err = m.Repairs.Jobs(ctx, c.Hub, p.Cursor)
+		return list, err
+	})
+	api.Bind(h, api.CancelJob, func(ctx context.Context, c api.Call, p api.OneJob) (api.None, error) {
+		return api.None{}, m.Repairs.CancelJob(ctx, c.Hub, history.InstanceID(p.ID), c.Identity)
+	})
+}
+
+// checkConsent refuses a job that its caller may not have meant.
+func checkConsent(p api.JobParams) error {
+	f := p.Filter
+	if len(f.Status)+len(f.Tags)+len(f.Where) == 0 { // these may be empty without being nil
+		f.Status, f.Tags, f.Where = nil, nil, nil
+	}
+	switch {
+	case reflect.ValueOf(f).IsZero() && !p.All:
+		return fmt.Errorf("%w: the filter is empty; set all to change every orchestration of the task hub", ErrUnconfirmed)
+	case p.Action == history.Restart && !p.AllowRepeats:
+		return errRepeats
+	}
+	return nil
+}
+
+// jobRequest gives a job the ID of its call, so that a repeated call starts no second one.
+func jobRequest(ctx context.Context, c api.Call, p api.JobParams) JobRequest {
+	r := JobRequest{
+		ID: history.InstanceID(c.Identity.ID), Execution: newExecutionID(), Hub: c.Hub, Filter: p.Filter, Change: p.WithDefaults(),
+		Caller: access.CallerOf(ctx).Name, Confirmed: p.AnyNumber, Identity: c.Identity,
+	}
+	if p.Expected != nil {
+		r.Expected = cmp.Or(*p.Expected, -1)
+	}
+	return r
+}
+
+// defaultPlans is for how many orchestrations the dry run of a job plans a rewind, unless its caller wants more.
+const defaultPlans = 1000
+
+// previewJob says what [Repairs.StartJob] would do.
+func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64) (p api.JobPreview, err error) {
+	if p.Matched, err = rp.prepareJob(ctx, &r); errors.Is(err, ErrUnconfirmed) {
+		p.Refusal = preview.Sentences(err.Error())
+	} else if err != nil {
+		return p, err
+	}
+	p.Filter = r.Filter
+	matching := rp.runs.eachInstance(ctx, r.Hub, r.Filter)
+	switch r.Change.Action {
+	case history.Rewind:
+		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, error) {
+			return rp.Preview(ctx, api.InstanceRef{Hub: r.Hub, ID: id}, r.Change)
+		}, r.Change.Guard, maxPlans)
+		p.Rewinds = &plans
+		return p, err
+	case history.LetFail:
+		for in, err := range matching {
+			if err != nil {
+				return p, err
+			}
+			if !slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
+				p.Skipped++
+			}
+		}
+	}
+	return p, nil
+}
+
+// eachInstance yields the orchestrations that fit a filter, newest first. An error ends the loop.
+func (rs *Runs) eachInstance(ctx context.Context, hub history.TaskHub, f history.Filter) iter.Seq2[*api.Instance, error] {
+	return func(yield func(*api.Instance, error) bool) {
+		for q := (InstancesQuery{Hub: hub, Filter: f}); ; {
+			page, err := rs.Instances(ctx, q)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, in := range page.Instances {
+				if !yield(in, nil) {
+					return
+				}
+			}
+			if q.Cursor = page.Cursor; q.Cursor == "" {
+				return
+			}
+		}
+	}
+}
