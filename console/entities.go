@@ -61,6 +61,9 @@ type entity struct {
 	Why *explanation
 }
 
+// StatePayload returns its state for the template.
+func (e entity) StatePayload() history.Payload { return history.Payload(e.State) }
+
 // MayLetFail reports whether its next operation has panicked.
 func (e entity) MayLetFail() bool { return slices.ContainsFunc(e.Causes, history.Cause.MayLetFail) }
 
