@@ -86,7 +86,7 @@ func Check(request any) error {
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	}
-	if err := checkText(reflect.ValueOf(request)); err != nil {
+	if err := checkText(reflect.ValueOf(request), ""); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return checkFailures(request)
