@@ -12,7 +12,7 @@ const Release = "0.7"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows; docs/reference/releases.md has
 // the level of each release. The level of a cluster is [Layout].FormatLevel. It rises to a new level only when every
-// node knows that. CONTRIBUTING.md says when to raise this number.
+// node knows that. docs/internals/recipes.md says when to raise this number.
 const FormatLevel = history.NewestLevel
 
 // OldestLevel is the lowest format level at which this program works: that of the previous release. It reads the data

@@ -47,7 +47,7 @@ func FullOnly(t testing.TB, reason string) {
 }
 
 // ProofOnly skips the test in a quick run and in CI. A test that starts real processes calls it, unless it is one
-// of the dozen that CONTRIBUTING.md lists. The reason says what it starts.
+// of the dozen that docs/internals/testing.md lists. The reason says what it starts.
 func ProofOnly(t testing.TB, reason string) {
 	t.Helper()
 	if !Proving() {

@@ -42,7 +42,7 @@ func TestFewPackagesCompilePebble(t *testing.T) {
 			continue
 		}
 		if found++; !slices.Contains(compilePebble, pkg) {
-			t.Errorf(`%s compiles Pebble's generic code again; see "Keep the build quick" in CONTRIBUTING.md`, pkg)
+			t.Errorf(`%s compiles Pebble's generic code again; see "Keep the build quick" in docs/internals/testing.md`, pkg)
 		}
 	}
 	if found == 0 {
