@@ -25,7 +25,7 @@ type activities struct {
 	// Attempts that wait for a node with room.
 	waiting      waitingQueues
 	serving      serving
-	gates        gates
+	permitQueues permitQueues
 	lastTicket   uint64
 	waitingBytes int64 // what they have taken from the node's pool
 
@@ -70,7 +70,7 @@ type attempt struct {
 	// refused is set if a node has refused it: then it keeps its place before the others.
 	refused bool
 	// permit is nil if it has none, or an earlier leader has got that.
-	permit *gatePermit
+	permit *grantedPermit
 	// began is when the running attempt began; zero: not known. node is set when it ends or is lost.
 	began time.Time
 	node  string

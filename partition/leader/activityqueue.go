@@ -30,11 +30,11 @@ type activityQueue struct {
 	priority    int32 // of its first attempt
 	served      uint64
 	asleep      bool
-	gate        *gate  // at which it stands; nil: none
-	runsUntil   uint64 // a node runs it, at least until the bindings have changed so often
+	permitQueue *permitQueue // in which it stands; nil: none
+	runsUntil   uint64       // a node runs it, at least until the bindings have changed so often
 	recent      bool
 	pausedUntil time.Duration // by the loop's uptime
-	// standbySince is set while it is both at its gate and in the heap; see gatestandby.go.
+	// standbySince is set while it is both in its permit queue and in the heap; see permitstandby.go.
 	standbySince time.Time
 }
 

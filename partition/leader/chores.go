@@ -73,7 +73,7 @@ func (l *loop) allChores() []chore {
 		{unlessPaused, l.activities.suspectsDue, l.activities.trySuspects},
 		{unlessPaused, l.activities.sweepDue, l.activities.sweep},
 		{unlessPaused, l.activities.passDue, l.activities.pass},
-		{untilFrozen, l.activities.gatesDue, l.activities.workGates},
+		{untilFrozen, l.activities.permitQueuesDue, l.activities.workPermitQueues},
 		{untilFrozen.withSpace(), l.activities.notesDue, l.activities.writeNotes},
 		{whileThawed, l.timers.gracesDue, l.timers.askForFunctions},
 		{always, l.state.countsDue, l.state.CountPage},

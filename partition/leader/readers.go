@@ -38,8 +38,8 @@ type readers struct {
 	awaited  atomic.Pointer[awaitedHubs] // nil until the survey has ended
 	inFreeze atomic.Bool                 // from the beginning of a freeze until the thaw
 
-	gates       sync.Map // gateKey → gateView
-	memoryWaits sync.Map // InstanceRef → time.Time: since when instances wait for memory
+	permitQueues sync.Map // permitKey → permitQueueView
+	memoryWaits  sync.Map // InstanceRef → time.Time: since when instances wait for memory
 }
 
 func newReaders(cfg Config, inputs *inputQueue, applied state.Applied) readers {

@@ -157,19 +157,19 @@ func (ac *activities) serve(q *activityQueue, budget *int) (served bool, err err
 		s.planPass(q.pausedUntil)
 		return false, nil
 	}
-	gated := q.key.limiter != ""
-	if (q.disk != nil || s.admitted > 0 || gated) && !ac.hasRoom(q.work, q.options, s.admitted+1) {
+	usesLimiter := q.key.limiter != ""
+	if (q.disk != nil || s.admitted > 0 || usesLimiter) && !ac.hasRoom(q.work, q.options, s.admitted+1) {
 		s.wanted = s.wanted || s.admitted > 0 // they may need other room
-		if gated && !q.onStandby() {
+		if usesLimiter && !q.onStandby() {
 			ac.standBy(q)
 		}
 		return false, nil
 	}
-	if gated {
+	if usesLimiter {
 		if q.onStandby() {
 			return ac.serveStandby(q)
 		}
-		return false, ac.enterGate(q)
+		return false, ac.enterPermitQueue(q)
 	}
 	if q.disk == nil {
 		served = ac.serveFromMemory(q, q.memory.keys[0], nil)
@@ -189,7 +189,7 @@ func (ac *activities) serve(q *activityQueue, budget *int) (served bool, err err
 }
 
 // serveFromMemory serves the oldest attempt of a fairness key. p is nil unless the queue has a limiter.
-func (ac *activities) serveFromMemory(q *activityQueue, k *keyQueue, p *gatePermit) bool {
+func (ac *activities) serveFromMemory(q *activityQueue, k *keyQueue, p *grantedPermit) bool {
 	var next ticket
 	if a := k.waiting[0]; a.state == attemptQueued {
 		if s := &ac.serving; p == nil && (hasNote(a.row, ac.epoch) || s.notesRemoved && s.admitted > 0) {
@@ -212,7 +212,7 @@ func (ac *activities) serveFromMemory(q *activityQueue, k *keyQueue, p *gatePerm
 }
 
 // serveFromDisk is like [activities.serveFromMemory].
-func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *gatePermit) (bool, error) {
+func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *grantedPermit) (bool, error) {
 	disk, id := &ac.waiting.disk, q.disk.id
 	first, err := disk.front(id, r)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 //
 // A queue that is awake stands in a heap, and is served when a node has room; see servequeues.go. A queue falls
 // asleep if no node runs its activity, or if too many are awake. Then it is only on the disk, and costs nothing
-// until a sweep over the disk finds it again. A queue that waits for a limiter is outside the heap; see gates.go.
+// until a sweep over the disk finds it again. A queue that waits for a limiter is outside the heap; see permitqueues.go.
 type waitingQueues struct {
 	// byKey has all queues that are awake. Empty and sleeping ones stay until it has dropAt queues.
 	byKey  map[queueKey]*activityQueue
@@ -152,7 +152,7 @@ func (ac *activities) enqueueUnchecked(q *activityQueue, activity []byte, row *p
 
 // grown gives a queue its place after it has got an attempt.
 func (ac *activities) grown(q *activityQueue, wasEmpty bool) error {
-	if w := &ac.waiting; wasEmpty && q.gate == nil {
+	if w := &ac.waiting; wasEmpty && q.permitQueue == nil {
 		q.asleep = false
 		switch {
 		case len(w.awake) >= alwaysAwake && ac.nobodyRuns(q):
@@ -220,7 +220,7 @@ func (ac *activities) reorder(q *activityQueue) error {
 		q.priority = q.memory.keys[0].rank.priority
 	}
 	switch {
-	case q.asleep || q.empty() || q.gate != nil && !q.onStandby():
+	case q.asleep || q.empty() || q.permitQueue != nil && !q.onStandby():
 		w.setAside(q)
 	case q.index < 0:
 		heap.Push(&w.awake, q)
@@ -250,9 +250,9 @@ func (ac *activities) nobodyRuns(q *activityQueue) bool {
 }
 
 func (ac *activities) putToSleep(q *activityQueue) error {
-	if g := q.gate; g != nil {
-		ac.leaveGate(q)
-		ac.planGate(g)
+	if g := q.permitQueue; g != nil {
+		ac.leavePermitQueue(q)
+		ac.planPermitQueue(g)
 	}
 	q.asleep, ac.waiting.someAsleep = true, true
 	if err := ac.moveToDisk(q); err != nil {
@@ -269,7 +269,7 @@ func (ac *activities) bindingsChanged() {
 }
 
 func (ac *activities) sweepDue() time.Duration {
-	if w := &ac.waiting; (w.sweepAgain || w.sweepFrom != nil) && ac.gates.haveRoom() {
+	if w := &ac.waiting; (w.sweepAgain || w.sweepFrom != nil) && ac.permitQueues.haveRoom() {
 		return w.sweepAt
 	}
 	return never

@@ -15,10 +15,10 @@ const maxCountedNames = 1024
 
 // workCount is a number of instances or attempts.
 type workCount struct {
-	work    history.Work
-	options *history.TaskOptions // of a queue of activities
-	gated   bool                 // its activities have limiters
-	n       int64
+	work        history.Work
+	options     *history.TaskOptions // of a queue of activities
+	usesLimiter bool                 // its activities have limiters
+	n           int64
 	// since is when the oldest of those that wait began to, as far as it is known. For work that runs, it is when
 	// the last one ended.
 	since time.Time
@@ -134,7 +134,7 @@ func (d *diskQueues) countAdded(q *activityQueue, a diskAttempt) {
 	if c.work == q.work {
 		c.options = q.options
 	}
-	c.gated = (c.n == 1 || c.gated) && q.key.limiter != ""
+	c.usesLimiter = (c.n == 1 || c.usesLimiter) && q.key.limiter != ""
 }
 
 func (d *diskQueues) countRemoved(id queueID, a diskAttempt) {

@@ -54,7 +54,7 @@ func (l *Leader) Workload(ctx context.Context) (map[history.Work]Workload, error
 		}
 		// Whenever a limit lets an attempt pass, there is no obstacle for a moment.
 		err := rd.cfg.Dispatcher.Obstacle(q.work, q.options)
-		if limited[key] = errors.Is(err, ErrLimited) || err == nil && rd.workload.limited[key]; limited[key] || err == nil && q.gated {
+		if limited[key] = errors.Is(err, ErrLimited) || err == nil && rd.workload.limited[key]; limited[key] || err == nil && q.usesLimiter {
 			w = Workload{Limited: q.n}
 		}
 		all[q.work] = all[q.work].Plus(w)
@@ -171,11 +171,11 @@ func (ep *episodes) addWaiting(all map[history.Work]Workload) {
 // queueCounts returns the queues that have attempts. For one on the disk, since is that of its next attempt.
 func (ac *activities) queueCounts() (all []workCount, err error) {
 	queues := slices.Clone(ac.waiting.awake)
-	for _, g := range ac.gates.byDue {
+	for _, g := range ac.permitQueues.byDue {
 		queues = append(queues, g.queues...)
 	}
 	for _, q := range queues { // the others are on the disk
-		c := workCount{work: q.work, options: q.options, gated: q.key.limiter != "", since: ac.now}
+		c := workCount{work: q.work, options: q.options, usesLimiter: q.key.limiter != "", since: ac.now}
 		for _, k := range q.memory.keys {
 			for _, a := range k.waiting {
 				if a.state != attemptQueued {
@@ -193,7 +193,7 @@ func (ac *activities) queueCounts() (all []workCount, err error) {
 	for _, line := range ac.suspects.lines { // as behind a limiter, they lack a worker only if none has room
 		for _, a := range line.waiting {
 			if a.state == attemptQueued {
-				all = append(all, workCount{work: activityWork(a.id.Hub, a.row), options: a.row.Options, gated: true, since: a.ticket.time(), n: 1})
+				all = append(all, workCount{work: activityWork(a.id.Hub, a.row), options: a.row.Options, usesLimiter: true, since: a.ticket.time(), n: 1})
 			}
 		}
 	}

@@ -10,24 +10,24 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// gateReports is what the owner of a limiter has yet to hear about attempts. It is only in memory: what a leader
+// permitReports is what the owner of a limiter has yet to hear about attempts. It is only in memory: what a leader
 // has not sent when its leadership ends is lost.
-type gateReports struct {
+type permitReports struct {
 	more    int64            // units that were spent beyond the permits
 	less    []CostCorrection // one for each batch of permits
 	settled []SettledPermit
-	rates   bool // the rates of the gate have changed
+	rates   bool // the rates of the permit queue have changed
 	// hold ends at closedUntil, by the loop's uptime.
 	hold        *HoldRequest
 	closedUntil time.Duration
 }
 
-func (r *gateReports) empty() bool {
+func (r *permitReports) empty() bool {
 	return r.more == 0 && len(r.less)+len(r.settled) == 0 && r.hold == nil && !r.rates
 }
 
 // correct notes that so many units more were spent than were granted at a time.
-func (r *gateReports) correct(granted time.Time, units int64) {
+func (r *permitReports) correct(granted time.Time, units int64) {
 	if units >= 0 {
 		r.more = min(r.more+units, history.MaxQuotaAmount)
 		return
@@ -42,27 +42,27 @@ func (r *gateReports) correct(granted time.Time, units int64) {
 }
 
 // settle notes when a standby permit was used or, with the zero time, that a permit will never be.
-func (r *gateReports) settle(p gatePermit, used time.Time) {
+func (r *permitReports) settle(p grantedPermit, used time.Time) {
 	if len(r.settled) < maxSettledPermits { // otherwise it stays counted, which is safe
 		r.settled = append(r.settled, SettledPermit{Granted: p.granted, Cost: p.cost, Standby: p.standby, Used: used})
 	}
 }
 
 // close keeps the hold that ends last.
-func (r *gateReports) close(hold *HoldRequest, until time.Duration) {
+func (r *permitReports) close(hold *HoldRequest, until time.Duration) {
 	if until > r.closedUntil {
 		r.hold, r.closedUntil = hold, until
 	}
 }
 
 // repeat adds what a call has carried that may not have arrived, as far as it is safe to count twice.
-func (r *gateReports) repeat(sent gateReports) {
+func (r *permitReports) repeat(sent permitReports) {
 	r.correct(time.Time{}, sent.more)
 	r.close(sent.hold, sent.closedUntil)
 	r.rates = r.rates || sent.rates
 }
 
-func (r *gateReports) addTo(call *PermitCall, uptime time.Duration) {
+func (r *permitReports) addTo(call *PermitCall, uptime time.Duration) {
 	if call.Settled, call.Corrections = r.settled, r.less; r.more > 0 {
 		call.Corrections = append(call.Corrections, CostCorrection{Units: r.more})
 	}
@@ -71,11 +71,11 @@ func (r *gateReports) addTo(call *PermitCall, uptime time.Duration) {
 	}
 }
 
-// report lets fn add to the reports of an attempt's gate.
-func (ac *activities) report(a *attempt, fn func(*gate)) {
-	g := ac.gateOf(queueKeyOf(a.id.Hub, a.row).gateKey())
+// report lets fn add to the reports of an attempt's permit queue.
+func (ac *activities) report(a *attempt, fn func(*permitQueue)) {
+	g := ac.permitQueueOf(queueKeyOf(a.id.Hub, a.row).permitKey())
 	fn(g)
-	ac.planGate(g)
+	ac.planPermitQueue(g)
 }
 
 // tellLimiter passes on what an attempt has said at its end. spent and f may be nil.
@@ -89,20 +89,20 @@ func (ac *activities) tellLimiter(a *attempt, spent *int64, f *history.Failure) 
 		if a.permit != nil {
 			granted = a.permit.granted
 		}
-		ac.report(a, func(g *gate) { g.reports.correct(granted, min(*spent, history.MaxQuotaAmount)-use.Cost) })
+		ac.report(a, func(g *permitQueue) { g.reports.correct(granted, min(*spent, history.MaxQuotaAmount)-use.Cost) })
 	}
 	if d := min(f.HoldAll(), MaxActivityHold); d > 0 {
 		reason := strings.ToValidUTF8(history.Shorten(cmp.Or(f.Text(), f.Type), 200), "\uFFFD")
-		ac.report(a, func(g *gate) {
+		ac.report(a, func(g *permitQueue) {
 			g.dropPermits()
 			g.reports.close(&HoldRequest{Instance: a.id.Instance, Reason: reason}, ac.uptime+d)
-			g.holdCall = ac.gates.calls + 1
+			g.holdCall = ac.permitQueues.calls + 1
 		})
 	}
 }
 
-// gateView is what readers know of a gate: its newest answer, or why it has got none. It is never changed.
-type gateView struct {
+// permitQueueView is what readers know of a permit queue: its newest answer, or why it has got none. It is never changed.
+type permitQueueView struct {
 	rates   *history.Rates
 	hold    *history.Hold
 	problem string
@@ -114,8 +114,8 @@ func (rd *readers) describePermit(hub history.TaskHub, c *history.Cause, a *part
 	if use == nil {
 		return
 	}
-	stored, _ := rd.gates.Load(gateKey{hub, use.Limiter, use.Key})
-	view, _ := stored.(gateView)
+	stored, _ := rd.permitQueues.Load(permitKey{hub, use.Limiter, use.Key})
+	view, _ := stored.(permitQueueView)
 	if h := view.hold; h != nil && isPast(h.Until, rd.cfg.Clock()) {
 		view.hold = nil
 	}

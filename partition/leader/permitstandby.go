@@ -7,7 +7,7 @@ import (
 )
 
 // A slot that comes free is taken at once, by any partition, so a queue that asked for its permit only then would never
-// get one. Instead, a queue without room goes on standby: it stays in the heap, and its gate asks for permits that can wait
+// get one. Instead, a queue without room goes on standby: it stays in the heap, and its permit queue asks for permits that can wait
 // for a slot. With one of these, it takes its turn in a pass like any other queue.
 
 // maxStandbyQueues bounds the queues on standby that wait for the same slots. Each costs a call for each [StandbyLife].
@@ -29,7 +29,7 @@ func (ac *activities) standBy(q *activityQueue) bool {
 	if q.onStandby() {
 		return true
 	}
-	gs, slots := &ac.gates, q.key.slots()
+	gs, slots := &ac.permitQueues, q.key.slots()
 	if others := gs.standby[slots]; len(others) == maxStandbyQueues {
 		order := func(a, b *activityQueue) int {
 			return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.served, b.served))
@@ -38,17 +38,17 @@ func (ac *activities) standBy(q *activityQueue) bool {
 		if order(q, last) >= 0 {
 			return false
 		}
-		g := last.gate
-		ac.leaveGate(last)
-		ac.planGate(g)
+		g := last.permitQueue
+		ac.leavePermitQueue(last)
+		ac.planPermitQueue(g)
 	}
-	if q.gate == nil {
-		ac.addToGate(q)
+	if q.permitQueue == nil {
+		ac.addToPermitQueue(q)
 	}
-	q.standbySince, q.gate.outdated = ac.now, true
+	q.standbySince, q.permitQueue.outdated = ac.now, true
 	gs.standby[slots] = append(gs.standby[slots], q)
 	ac.serving.noteRecent(q)
-	ac.planGate(q.gate)
+	ac.planPermitQueue(q.permitQueue)
 	return true
 }
 
@@ -57,7 +57,7 @@ func (ac *activities) endStandby(q *activityQueue) {
 	if !q.onStandby() {
 		return
 	}
-	gs, slots := &ac.gates, q.key.slots()
+	gs, slots := &ac.permitQueues, q.key.slots()
 	others := gs.standby[slots]
 	ac.serving.wanted = ac.serving.wanted || len(others) == maxStandbyQueues // another one may follow
 	if gs.standby[slots] = slices.DeleteFunc(others, func(o *activityQueue) bool { return o == q }); len(others) == 1 {
@@ -66,20 +66,20 @@ func (ac *activities) endStandby(q *activityQueue) {
 	q.standbySince = time.Time{}
 }
 
-// awaitPermit lets a queue at a gate wait for its permit alone, outside the heap.
+// awaitPermit lets a queue in a permit queue wait for its permit alone, outside the heap.
 func (ac *activities) awaitPermit(q *activityQueue) {
 	ac.endStandby(q)
 	ac.waiting.setAside(q)
 }
 
-func (g *gate) hasStandbyPermits() bool {
-	return slices.ContainsFunc(g.permits, func(p gatePermit) bool { return p.standby })
+func (g *permitQueue) hasStandbyPermits() bool {
+	return slices.ContainsFunc(g.permits, func(p grantedPermit) bool { return p.standby })
 }
 
 // serveStandby is [activities.serve] for a queue on standby for which a node has room.
 func (ac *activities) serveStandby(q *activityQueue) (served bool, err error) {
-	g := q.gate
-	defer ac.planGate(g)
+	g := q.permitQueue
+	defer ac.planPermitQueue(g)
 	ac.expirePermits(g)
 	i, r, err := ac.permitFor(q)
 	if i < 0 {
@@ -97,7 +97,7 @@ func (ac *activities) serveStandby(q *activityQueue) (served bool, err error) {
 		}
 	}
 	if q.empty() {
-		ac.leaveGate(q)
+		ac.leavePermitQueue(q)
 	}
 	return served, err
 }
@@ -105,7 +105,7 @@ func (ac *activities) serveStandby(q *activityQueue) (served bool, err error) {
 // permitFor returns the index of a permit that a queue can use, or -1, and the rank that gets it. A standby permit goes
 // to another rank if its own is not next, or a queue that never gets a slot could keep all of them.
 func (ac *activities) permitFor(q *activityQueue) (int, rank, error) {
-	permits := q.gate.permits
+	permits := q.permitQueue.permits
 	for i, p := range permits {
 		first, err := ac.firstOfRank(q, p.rank)
 		if err != nil {
@@ -115,7 +115,7 @@ func (ac *activities) permitFor(q *activityQueue) (int, rank, error) {
 			return i, p.rank, nil
 		}
 	}
-	i := slices.IndexFunc(permits, func(p gatePermit) bool { return p.standby })
+	i := slices.IndexFunc(permits, func(p grantedPermit) bool { return p.standby })
 	if q.disk != nil {
 		return i, q.disk.turns[0].rank, nil
 	}

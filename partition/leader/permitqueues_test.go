@@ -12,17 +12,17 @@ import (
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
-func TestGateLetsOnlyPermittedAttemptsBegin(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
-		b.start("a", gated("k", steps(6, 0, "acme"))...)
-		b.start("b", gated("k", steps(2, 0, "bolt"))...)
-		b.start("other", gated("j", steps(1, 0, ""))...)
+func TestPermitQueueLetsOnlyPermittedAttemptsBegin(t *testing.T) {
+	withPermitRigs(t, func(b *permitRig) {
+		b.start("a", withLimiter("k", steps(6, 0, "acme"))...)
+		b.start("b", withLimiter("k", steps(2, 0, "bolt"))...)
+		b.start("other", withLimiter("j", steps(1, 0, ""))...)
 		b.start("free", steps(1, 0, "")...)
 		if got := b.begun(); !slices.Equal(got, []string{"free#0"}) {
 			b.t.Fatalf("began %v without a permit", got)
 		}
 		b.wants("k", "0/acme×4 0/bolt×2")
-		if c := b.cause("b"); c.State != history.ActivityNeedsPermit || *c.Limiter != (history.LimiterWait{Limiter: "provider", Key: "k", Rates: gateRates}) {
+		if c := b.cause("b"); c.State != history.ActivityNeedsPermit || *c.Limiter != (history.LimiterWait{Limiter: "provider", Key: "k", Rates: permitRates}) {
 			b.t.Errorf("the cause is %+v", c)
 		}
 		load, err := b.leader.Workload(b.t.Context())
@@ -32,7 +32,7 @@ func TestGateLetsOnlyPermittedAttemptsBegin(t *testing.T) {
 		b.grant("k", rank{0, "bolt"}, 1, "b#0") // the owner decides whose turn it is
 		b.grant("k", rank{0, "bolt"}, 1, "b#1")
 		b.grant("j", rank{}, 1, "other#0")
-		b.start("urgent", gated("k", steps(5, 1, ""))...)
+		b.start("urgent", withLimiter("k", steps(5, 1, ""))...)
 		b.wants("k", "1/×4")
 		b.grant("k", rank{1, ""}, 4, "urgent#0 urgent#1 urgent#2 urgent#3")
 		b.wants("k", "1/×1 0/acme×6")
@@ -41,16 +41,16 @@ func TestGateLetsOnlyPermittedAttemptsBegin(t *testing.T) {
 
 		b.takeCalls()
 		b.pass(time.Minute)
-		if calls, gs := b.takeCalls(), &b.leader.loop.activities.gates; len(calls) > 0 || len(gs.byKey) > 0 || gs.queues > 0 {
-			b.t.Errorf("an idle leader has sent %d calls, and has %d gates with %d queues", len(calls), len(gs.byKey), gs.queues)
+		if calls, gs := b.takeCalls(), &b.leader.loop.activities.permitQueues; len(calls) > 0 || len(gs.byKey) > 0 || gs.queues > 0 {
+			b.t.Errorf("an idle leader has sent %d calls, and has %d permit queues with %d queues", len(calls), len(gs.byKey), gs.queues)
 		}
 	})
 }
 
-func TestActivitiesShareAGate(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
+func TestActivitiesShareAPermitQueue(t *testing.T) {
+	withPermitRigs(t, func(b *permitRig) {
 		b.setRoom("other", 10)
-		tasks := gated("", steps(5, 0, ""))
+		tasks := withLimiter("", steps(5, 0, ""))
 		tasks[0].Name, tasks[2].Name, tasks[3].Name = "unbound", "other", "other"
 		b.start("a", tasks...)
 		b.wants("", "0/×4")
@@ -62,10 +62,10 @@ func TestActivitiesShareAGate(t *testing.T) {
 	})
 }
 
-func TestGateAsksForFreeSlots(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
+func TestPermitQueueAsksForFreeSlots(t *testing.T) {
+	withPermitRigs(t, func(b *permitRig) {
 		b.setRoom("step", 0)
-		b.start("a", gated("", steps(5, 0, ""))...)
+		b.start("a", withLimiter("", steps(5, 0, ""))...)
 		b.wants("", "0/×4 on standby")
 		b.setRoom("step", 2)
 		b.wants("", "0/×2")
@@ -74,7 +74,7 @@ func TestGateAsksForFreeSlots(t *testing.T) {
 		b.setRoom("step", 0)
 		granted := b.grant("", rank{}, 2, "")
 		b.expect("a#0")
-		b.pass(permitLife(gateRates))
+		b.pass(permitLife(permitRates))
 		b.expect("")
 		if got, want := b.settled(), []SettledPermit{{Granted: granted, Cost: 10}}; !slices.Equal(got, want) {
 			b.t.Errorf("settled %v, want %v", got, want)
@@ -85,11 +85,11 @@ func TestGateAsksForFreeSlots(t *testing.T) {
 }
 
 func TestAttemptWithASparePermitDeclaresItsRates(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
-		b.start("old", gated("", steps(1, 0, ""))...)
+	withPermitRigs(t, func(b *permitRig) {
+		b.start("old", withLimiter("", steps(1, 0, ""))...)
 		b.grant("", rank{}, 2, "old#0")
 		b.pass(time.Millisecond)
-		tasks := gated("", steps(1, 0, ""))
+		tasks := withLimiter("", steps(1, 0, ""))
 		use := tasks[0].Options.Limiter
 		use.Rates.Calls.Amount++
 		b.start("new", tasks...)
@@ -105,8 +105,8 @@ func TestAttemptWithASparePermitDeclaresItsRates(t *testing.T) {
 
 func TestEachAttemptNeedsItsOwnPermit(t *testing.T) {
 	for _, once := range []bool{false, true} {
-		withGateRigs(t, func(b *gateRig) {
-			tasks := gated("", steps(2, 0, ""))
+		withPermitRigs(t, func(b *permitRig) {
+			tasks := withLimiter("", steps(2, 0, ""))
 			tasks[0].Options.AtMostOnce = once
 			tasks[0].Retry = &history.RetryPolicy{MaxAttempts: 2, First: time.Second}
 			b.start("a", tasks...)
@@ -134,14 +134,14 @@ func TestEachAttemptNeedsItsOwnPermit(t *testing.T) {
 	}
 }
 
-func TestGateSkipsAttemptsThatAreNotNeeded(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
-		late := gated("", steps(1, 0, "late"))
+func TestPermitQueueSkipsAttemptsThatAreNotNeeded(t *testing.T) {
+	withPermitRigs(t, func(b *permitRig) {
+		late := withLimiter("", steps(1, 0, "late"))
 		late[0].Options.ScheduleToStart = time.Second
 		b.start("late", late...)
-		b.start("gone", gated("", steps(3, 0, ""))...)
-		b.start("held", gated("", steps(1, 0, ""))...)
-		b.start("a", gated("", steps(1, 0, ""))...)
+		b.start("gone", withLimiter("", steps(3, 0, ""))...)
+		b.start("held", withLimiter("", steps(1, 0, ""))...)
+		b.start("a", withLimiter("", steps(1, 0, ""))...)
 		b.terminate(ref("gone"))
 		b.must(b.leader.Suspend(b.t.Context(), SuspendRequest{Instance: ref("held")}))
 		b.pass(2 * time.Second)
@@ -153,9 +153,9 @@ func TestGateSkipsAttemptsThatAreNotNeeded(t *testing.T) {
 	})
 }
 
-func TestGateReportsCostsAndHolds(t *testing.T) {
-	withGateRig(t, Config{}, func(b *gateRig) {
-		b.start("a", gated("", steps(6, 0, ""))...)
+func TestPermitQueueReportsCostsAndHolds(t *testing.T) {
+	withPermitRig(t, Config{}, func(b *permitRig) {
+		b.start("a", withLimiter("", steps(6, 0, ""))...)
 		granted := b.grant("", rank{}, 4, "a#0 a#1 a#2 a#3")
 		b.end(0, ActivityResult{Spent: new(int64(3))})
 		b.end(1, ActivityResult{Spent: new(int64(25))})
@@ -179,9 +179,9 @@ func TestGateReportsCostsAndHolds(t *testing.T) {
 	})
 }
 
-func TestGateRepeatsWhatMayBeLost(t *testing.T) {
-	withGateRig(t, Config{}, func(b *gateRig) {
-		b.start("a", gated("", steps(3, 0, ""))...)
+func TestPermitQueueRepeatsWhatMayBeLost(t *testing.T) {
+	withPermitRig(t, Config{}, func(b *permitRig) {
+		b.start("a", withLimiter("", steps(3, 0, ""))...)
 		b.grant("", rank{}, 2, "a#0 a#1")
 		b.end(0, ActivityResult{Spent: new(int64(3))})
 		b.end(1, ActivityResult{Spent: new(int64(25)), Failure: (&history.Failure{Message: "429"}).AskingToWait(time.Minute, true)})
@@ -201,7 +201,7 @@ func TestGateRepeatsWhatMayBeLost(t *testing.T) {
 }
 
 func TestClosedKeysShareOneProbe(t *testing.T) {
-	withGateRig(t, Config{}, func(b *gateRig) {
+	withPermitRig(t, Config{}, func(b *permitRig) {
 		hold, version := &history.Hold{Reason: "maintenance"}, int64(1)
 		b.auto = func(call PermitCall) *PermitAnswer {
 			a := grantAll(call)
@@ -212,11 +212,11 @@ func TestClosedKeysShareOneProbe(t *testing.T) {
 		}
 		const keys = 50
 		for i := range keys {
-			b.start(fmt.Sprint("a", i), gated(fmt.Sprint(i), steps(1, 0, ""))...)
+			b.start(fmt.Sprint("a", i), withLimiter(fmt.Sprint(i), steps(1, 0, ""))...)
 		}
 		b.takeCalls()
-		b.start("more", gated("7", steps(1, 0, "new"))...)
-		b.pass(10 * gateProbePause)
+		b.start("more", withLimiter("7", steps(1, 0, "new"))...)
+		b.pass(10 * permitProbePause)
 		if n := len(b.takeCalls()); n != 10 {
 			t.Errorf("%d calls in the time of 10 probes", n)
 		}
@@ -224,7 +224,7 @@ func TestClosedKeysShareOneProbe(t *testing.T) {
 			t.Errorf("the cause is %+v", c)
 		}
 
-		faster := gated("7", steps(1, 0, ""))
+		faster := withLimiter("7", steps(1, 0, ""))
 		faster[0].Options.Limiter.Rates.Calls.Amount *= 2
 		b.start("faster", faster...)
 		if calls := b.takeCalls(); len(calls) != 1 || calls[0].Rates != faster[0].Options.Limiter.Rates || calls[0].Waiting != 3 {
@@ -232,7 +232,7 @@ func TestClosedKeysShareOneProbe(t *testing.T) {
 		}
 
 		b.locked(func() { version++ })
-		b.pass(gateProbePause)
+		b.pass(permitProbePause)
 		if n := len(b.begun()); n != keys+2 {
 			t.Errorf("%d attempts began after the hold had ended, want %d", n, keys+2)
 		}
@@ -240,11 +240,11 @@ func TestClosedKeysShareOneProbe(t *testing.T) {
 }
 
 func TestLongQueueNeedsFewCalls(t *testing.T) {
-	withGateRig(t, Config{Limits: Limits{Attempts: 100}}, func(b *gateRig) {
+	withPermitRig(t, Config{Limits: Limits{Attempts: 100}}, func(b *permitRig) {
 		b.setRoom("step", 0)
 		const keys, each = 100, 30
 		for i := range keys {
-			b.start(fmt.Sprint("a", i), gated("", steps(each, 0, fmt.Sprint(i)))...)
+			b.start(fmt.Sprint("a", i), withLimiter("", steps(each, 0, fmt.Sprint(i)))...)
 		}
 		b.lead() // the attempts come straight from the state, and need a commit before they begin
 		b.locked(func() { b.auto = grantAll })
@@ -260,7 +260,7 @@ func TestLongQueueNeedsFewCalls(t *testing.T) {
 
 func TestManyClosedKeysHoldUpNoOther(t *testing.T) {
 	dose.FullOnly(t, "makes many keys")
-	withGateRig(t, Config{}, func(b *gateRig) {
+	withPermitRig(t, Config{}, func(b *permitRig) {
 		closed := true
 		b.auto = func(call PermitCall) *PermitAnswer {
 			if closed && call.Key != "open" {
@@ -272,31 +272,31 @@ func TestManyClosedKeysHoldUpNoOther(t *testing.T) {
 			}
 			return a
 		}
-		const keys = maxGatedQueues + 500
+		const keys = maxLimitedQueues + 500
 		var tasks []*history.TaskScheduled
 		for i := range keys {
-			if tasks = append(tasks, gated(fmt.Sprint(i), steps(1, 0, ""))...); len(tasks) == 500 || i == keys-1 {
+			if tasks = append(tasks, withLimiter(fmt.Sprint(i), steps(1, 0, ""))...); len(tasks) == 500 || i == keys-1 {
 				b.start(fmt.Sprint("a", i), tasks...)
 				tasks = nil
 			}
 		}
-		b.pass(gateSweepPause)
-		if n := len(b.leader.loop.activities.gates.byKey); n > maxGatedQueues*3/4 {
-			t.Errorf("%d gates are in memory", n)
+		b.pass(permitSweepPause)
+		if n := len(b.leader.loop.activities.permitQueues.byKey); n > maxLimitedQueues*3/4 {
+			t.Errorf("%d permit queues are in memory", n)
 		}
-		b.start("open", gated("open", steps(1, 0, ""))...)
+		b.start("open", withLimiter("open", steps(1, 0, ""))...)
 		b.start("free", steps(1, 0, "")...)
 		if got := b.begun(); !slices.Equal(got, []string{"open#0", "free#0"}) {
 			t.Errorf("began %v", got)
 		}
-		b.pass(2 * gateProbePause)
+		b.pass(2 * permitProbePause)
 		b.takeCalls()
-		b.pass(10 * gateProbePause)
+		b.pass(10 * permitProbePause)
 		if n := len(b.takeCalls()); n > 11 {
 			t.Errorf("%d calls in the time of 10 probes", n)
 		}
 		b.locked(func() { closed = false })
-		b.pass(2*gateProbePause + 2*gateSweepPause)
+		b.pass(2*permitProbePause + 2*permitSweepPause)
 		if n := len(b.begun()); n != keys+2 {
 			t.Errorf("%d attempts began, want %d", n, keys+2)
 		}

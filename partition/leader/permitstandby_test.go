@@ -11,14 +11,14 @@ import (
 )
 
 func TestStandbyPermitWaitsForItsTurnAtASlot(t *testing.T) {
-	withGateRigs(t, func(b *gateRig) {
+	withPermitRigs(t, func(b *permitRig) {
 		b.setRoom("step", 0)
 		b.start("urgent", steps(1, 2, "")...)
 		b.start("plain", steps(3, 0, "")...)
-		b.start("a", gated("", steps(2, 1, ""))...)
+		b.start("a", withLimiter("", steps(2, 1, ""))...)
 		b.wants("", "1/×2 on standby")
 		granted := time.Now()
-		b.answer("", PermitAnswer{Rates: gateRates, Granted: granted, Permits: []Permit{{1, "", []int64{10, 10}, true}}}, nil)
+		b.answer("", PermitAnswer{Rates: permitRates, Granted: granted, Permits: []Permit{{1, "", []int64{10, 10}, true}}}, nil)
 		b.pass(StandbyLife / 2)
 		b.expect("urgent#0 a#0")
 		if got := b.settled(); len(got) != 1 || got[0].Used.Sub(granted) < StandbyLife/2 {
@@ -32,12 +32,12 @@ func TestStandbyPermitWaitsForItsTurnAtASlot(t *testing.T) {
 	})
 }
 
-func TestGateWithdrawsUnmetDemands(t *testing.T) {
-	withGateRig(t, Config{}, func(b *gateRig) {
-		b.start("a", gated("", steps(3, 0, ""))...)
+func TestPermitQueueWithdrawsUnmetDemands(t *testing.T) {
+	withPermitRig(t, Config{}, func(b *permitRig) {
+		b.start("a", withLimiter("", steps(3, 0, ""))...)
 		b.takeCalls()
 		b.terminate(ref("a"))
-		b.answer("", PermitAnswer{Rates: gateRates}, nil)
+		b.answer("", PermitAnswer{Rates: permitRates}, nil)
 		if calls := b.takeCalls(); len(calls) != 1 || len(calls[0].Demands) > 0 {
 			t.Errorf("sent %+v", calls)
 		}
@@ -59,8 +59,8 @@ func (w *closedWarden) Admit(suspicion.Attempt) (node, program string, ok bool) 
 
 func TestSuspectUsesNoOldPermit(t *testing.T) {
 	var w closedWarden
-	withGateRig(t, Config{Warden: &w}, func(b *gateRig) {
-		b.start("a", gated("", steps(1, 0, ""))...)
+	withPermitRig(t, Config{Warden: &w}, func(b *permitRig) {
+		b.start("a", withLimiter("", steps(1, 0, ""))...)
 		b.leader.loop.instances.loaded[ref("a")].attempts[0].row.Losses.Level = suspicion.Suspect
 		granted := b.grant("", rank{}, 1, "")
 		b.pass(time.Minute)

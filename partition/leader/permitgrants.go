@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// gatePermit lets one attempt begin.
-type gatePermit struct {
+// grantedPermit lets one attempt begin.
+type grantedPermit struct {
 	rank    rank
 	cost    int64
 	standby bool
@@ -26,7 +26,7 @@ func permitLife(r history.Rates) time.Duration {
 }
 
 // keepPermits takes the permits of an answer.
-func (ac *activities) keepPermits(g *gate, a *gateAnswer) {
+func (ac *activities) keepPermits(g *permitQueue, a *permitCallResult) {
 	if a.Hold != nil {
 		g.dropPermits()
 	}
@@ -38,7 +38,7 @@ func (ac *activities) keepPermits(g *gate, a *gateAnswer) {
 	most := 0
 	for _, p := range a.Permits {
 		most = max(most, len(p.Costs))
-		kept := gatePermit{rank: rank{p.Priority, p.FairnessKey}, standby: p.Standby, granted: a.Granted, expires: a.arrived + life}
+		kept := grantedPermit{rank: rank{p.Priority, p.FairnessKey}, standby: p.Standby, granted: a.Granted, expires: a.arrived + life}
 		if p.Standby {
 			kept.expires = a.arrived + StandbyLife
 		}
@@ -54,9 +54,9 @@ func (ac *activities) keepPermits(g *gate, a *gateAnswer) {
 	ac.serving.wanted = ac.serving.wanted || slices.ContainsFunc(g.queues, (*activityQueue).onStandby)
 }
 
-// expirePermits gives back the permits of a gate that are too old.
-func (ac *activities) expirePermits(g *gate) {
-	g.permits = slices.DeleteFunc(g.permits, func(p gatePermit) bool {
+// expirePermits gives back the permits of a permit queue that are too old.
+func (ac *activities) expirePermits(g *permitQueue) {
+	g.permits = slices.DeleteFunc(g.permits, func(p grantedPermit) bool {
 		if p.expires > ac.uptime {
 			return false
 		}
@@ -66,10 +66,10 @@ func (ac *activities) expirePermits(g *gate) {
 	})
 }
 
-// usePermits dispatches an attempt for each permit of a gate that finds one with a slot. Queues on standby get theirs in a pass.
-func (ac *activities) usePermits(g *gate) error {
+// usePermits dispatches an attempt for each permit of a permit queue that finds one with a slot. Queues on standby get theirs in a pass.
+func (ac *activities) usePermits(g *permitQueue) error {
 	ac.expirePermits(g)
-	var left []gatePermit
+	var left []grantedPermit
 	committing := false
 	for _, p := range g.permits {
 		if !p.standby || !slices.ContainsFunc(g.queues, (*activityQueue).onStandby) {
@@ -91,7 +91,7 @@ func (ac *activities) usePermits(g *gate) error {
 
 // permitUsed tells the owner what it does not know yet about a permit that an attempt has taken. It reports whether the attempt
 // waits for a commit.
-func (ac *activities) permitUsed(g *gate, p gatePermit) (committing bool) {
+func (ac *activities) permitUsed(g *permitQueue, p grantedPermit) (committing bool) {
 	g.noteDeclared(p.user.row) // the permit may have been asked for another attempt
 	if p.standby {
 		g.reports.settle(p, p.usedAt(ac.uptime))
@@ -104,23 +104,23 @@ func (ac *activities) permitUsed(g *gate, p gatePermit) (committing bool) {
 }
 
 // usedAt returns the time as of which the owner counts a permit that is used now.
-func (p *gatePermit) usedAt(uptime time.Duration) time.Time {
+func (p *grantedPermit) usedAt(uptime time.Duration) time.Time {
 	if !p.standby {
 		return p.granted
 	}
 	return p.granted.Add(max(StandbyLife-(p.expires-uptime), 0))
 }
 
-func (ac *activities) pauseUntilCommitted(g *gate) {
+func (ac *activities) pauseUntilCommitted(g *permitQueue) {
 	g.committing++
 	ac.whenCommitted(func() {
 		g.committing--
-		ac.planGate(g)
+		ac.planPermitQueue(g)
 	})
 }
 
 // usePermit gives a permit to the oldest attempt of its rank for which a node has room.
-func (ac *activities) usePermit(g *gate, p *gatePermit) error {
+func (ac *activities) usePermit(g *permitQueue, p *grantedPermit) error {
 	for p.user == nil {
 		q, err := ac.oldestOfRank(g, p.rank)
 		if q == nil {
@@ -130,7 +130,7 @@ func (ac *activities) usePermit(g *gate, p *gatePermit) error {
 		if admitted := ac.serving.admitted; q.disk == nil && admitted == 0 || ac.hasRoom(q.work, q.options, admitted+1) {
 			served, err = ac.serveWithPermit(q, p.rank, p)
 		}
-		if err == nil && q.gate != nil && (!served || q.empty()) {
+		if err == nil && q.permitQueue != nil && (!served || q.empty()) {
 			err = ac.awaitSlot(q)
 		}
 		if err != nil {
@@ -141,7 +141,7 @@ func (ac *activities) usePermit(g *gate, p *gatePermit) error {
 }
 
 // serveWithPermit serves the oldest attempt of a rank. If that is no longer needed, the permit gets no user.
-func (ac *activities) serveWithPermit(q *activityQueue, r rank, p *gatePermit) (served bool, err error) {
+func (ac *activities) serveWithPermit(q *activityQueue, r rank, p *grantedPermit) (served bool, err error) {
 	if q.disk == nil {
 		served = ac.serveFromMemory(q, q.memory.byRank[r], p)
 	} else {
@@ -155,8 +155,8 @@ func (ac *activities) serveWithPermit(q *activityQueue, r rank, p *gatePermit) (
 	return true, ac.reorder(q)
 }
 
-// oldestOfRank returns the queue of a gate that has the oldest attempt of a rank, or nil. It leaves out those on standby.
-func (ac *activities) oldestOfRank(g *gate, r rank) (oldest *activityQueue, err error) {
+// oldestOfRank returns the queue of a permit queue that has the oldest attempt of a rank, or nil. It leaves out those on standby.
+func (ac *activities) oldestOfRank(g *permitQueue, r rank) (oldest *activityQueue, err error) {
 	var first ticket
 	for _, q := range g.queues {
 		if q.onStandby() {
@@ -186,7 +186,7 @@ func (ac *activities) firstOfRank(q *activityQueue, r rank) (ticket, error) {
 }
 
 // tryWithPermit is [activities.tryDispatch] for an attempt whose turn it is. p is nil if it needs no permit.
-func (ac *activities) tryWithPermit(a *attempt, p *gatePermit) bool {
+func (ac *activities) tryWithPermit(a *attempt, p *grantedPermit) bool {
 	if p == nil {
 		return ac.tryDispatch(a)
 	}
@@ -198,10 +198,10 @@ func (ac *activities) tryWithPermit(a *attempt, p *gatePermit) bool {
 }
 
 // takePermit does nothing if p is nil. The attempt's copy is the permit as the owner counts it after [activities.permitUsed].
-func (ac *activities) takePermit(a *attempt, p *gatePermit) {
+func (ac *activities) takePermit(a *attempt, p *grantedPermit) {
 	if p != nil {
 		use := limiterUseOf(a.row)
-		a.permit, p.user = &gatePermit{cost: min(p.cost, use.Cost), granted: p.usedAt(ac.uptime), expires: ac.uptime + permitLife(use.Rates)}, a
+		a.permit, p.user = &grantedPermit{cost: min(p.cost, use.Cost), granted: p.usedAt(ac.uptime), expires: ac.uptime + permitLife(use.Rates)}, a
 	}
 }
 
@@ -217,19 +217,19 @@ func (ac *activities) renewPermit(a *attempt) bool {
 	return true
 }
 
-// lacksPermit reports whether an attempt must go through a gate before it begins.
+// lacksPermit reports whether an attempt must go through a permit queue before it begins.
 func (a *attempt) lacksPermit() bool { return a.permit == nil && limiterUseOf(a.row) != nil }
 
 // returnPermit gives an attempt's permit back, if it has one. The attempt has certainly not begun.
 func (ac *activities) returnPermit(a *attempt) {
 	if p := a.permit; p != nil {
 		a.permit = nil
-		ac.report(a, func(g *gate) { g.reports.settle(*p, time.Time{}) })
+		ac.report(a, func(g *permitQueue) { g.reports.settle(*p, time.Time{}) })
 	}
 }
 
-// dropPermits gives back the permits that a gate has kept.
-func (g *gate) dropPermits() {
+// dropPermits gives back the permits that a permit queue has kept.
+func (g *permitQueue) dropPermits() {
 	for _, p := range g.permits {
 		g.reports.settle(p, time.Time{})
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// gateRig is a [queueRig] whose nodes have room, with an owner of limiters that answers when the test says so.
-type gateRig struct {
+// permitRig is a [queueRig] whose nodes have room, with an owner of limiters that answers when the test says so.
+type permitRig struct {
 	*queueRig
 	// queueRig.mu guards these.
 	calls []PermitCall
@@ -24,10 +24,10 @@ type openPermitCall struct {
 	done func(PermitAnswer, error)
 }
 
-var gateRates = history.Rates{Calls: history.Quota{Amount: 20, Window: time.Second}}
+var permitRates = history.Rates{Calls: history.Quota{Amount: 20, Window: time.Second}}
 
-func withGateRig(t *testing.T, cfg Config, test func(*gateRig)) {
-	b := &gateRig{open: map[string]openPermitCall{}}
+func withPermitRig(t *testing.T, cfg Config, test func(*permitRig)) {
+	b := &permitRig{open: map[string]openPermitCall{}}
 	cfg.Permits = b
 	withQueueRig(t, cfg, func(q *queueRig) {
 		b.queueRig = q
@@ -36,21 +36,21 @@ func withGateRig(t *testing.T, cfg Config, test func(*gateRig)) {
 	})
 }
 
-// withGateRigs runs a test with queues in memory, and with queues on the disk.
-func withGateRigs(t *testing.T, test func(*gateRig)) {
-	t.Run("memory", func(t *testing.T) { withGateRig(t, Config{}, test) })
-	t.Run("disk", func(t *testing.T) { withGateRig(t, Config{Limits: Limits{Attempts: 1}}, test) })
+// withPermitRigs runs a test with queues in memory, and with queues on the disk.
+func withPermitRigs(t *testing.T, test func(*permitRig)) {
+	t.Run("memory", func(t *testing.T) { withPermitRig(t, Config{}, test) })
+	t.Run("disk", func(t *testing.T) { withPermitRig(t, Config{Limits: Limits{Attempts: 1}}, test) })
 }
 
-// gated lets activities use a key of the limiter "provider", at a cost of 10.
-func gated(key string, tasks []*history.TaskScheduled) []*history.TaskScheduled {
+// withLimiter lets activities use a key of the limiter "provider", at a cost of 10.
+func withLimiter(key string, tasks []*history.TaskScheduled) []*history.TaskScheduled {
 	for _, task := range tasks {
-		task.Options.Limiter = &history.LimiterUse{Limiter: "provider", Key: key, Cost: 10, Rates: gateRates}
+		task.Options.Limiter = &history.LimiterUse{Limiter: "provider", Key: key, Cost: 10, Rates: permitRates}
 	}
 	return tasks
 }
 
-func (b *gateRig) Ask(call PermitCall, done func(PermitAnswer, error)) {
+func (b *permitRig) Ask(call PermitCall, done func(PermitAnswer, error)) {
 	costs := 0
 	for _, d := range call.Demands {
 		if costs += len(d.Costs); len(d.Costs) == 0 || call.Declared.IsZero() {
@@ -65,7 +65,7 @@ func (b *gateRig) Ask(call PermitCall, done func(PermitAnswer, error)) {
 	b.calls = append(b.calls, call)
 	if replaced, ok := b.open[call.Key]; ok {
 		delete(b.open, call.Key)
-		replaced.done(PermitAnswer{Rates: gateRates}, nil)
+		replaced.done(PermitAnswer{Rates: permitRates}, nil)
 	}
 	var answer *PermitAnswer
 	if b.auto != nil {
@@ -75,7 +75,7 @@ func (b *gateRig) Ask(call PermitCall, done func(PermitAnswer, error)) {
 	case answer != nil:
 		done(*answer, nil)
 	case len(call.Demands) == 0 && b.auto == nil:
-		done(PermitAnswer{Rates: gateRates}, nil)
+		done(PermitAnswer{Rates: permitRates}, nil)
 	default:
 		b.open[call.Key] = openPermitCall{call, done}
 	}
@@ -83,24 +83,24 @@ func (b *gateRig) Ask(call PermitCall, done func(PermitAnswer, error)) {
 
 // grantAll meets all demands of a call.
 func grantAll(call PermitCall) *PermitAnswer {
-	a := &PermitAnswer{Rates: gateRates, Granted: time.Now()}
+	a := &PermitAnswer{Rates: permitRates, Granted: time.Now()}
 	for _, d := range call.Demands {
 		a.Permits = append(a.Permits, Permit{d.Priority, d.FairnessKey, d.Costs, d.Standby})
 	}
 	return a
 }
 
-func (b *gateRig) setRoom(name string, n int) {
+func (b *permitRig) setRoom(name string, n int) {
 	b.locked(func() { b.room[name] = n })
 	b.leader.CapacityFreed()
 	b.pass(time.Millisecond)
 }
 
-// settle lets the gates send what they have.
-func (b *gateRig) settle() { b.pass(2 * gatePause) }
+// settle lets the permit queues send what they have.
+func (b *permitRig) settle() { b.pass(2 * permitCallPause) }
 
 // answer answers the open call for a key, and returns the attempts that begin.
-func (b *gateRig) answer(key string, a PermitAnswer, err error) string {
+func (b *permitRig) answer(key string, a PermitAnswer, err error) string {
 	b.t.Helper()
 	b.settle()
 	var call openPermitCall
@@ -114,9 +114,9 @@ func (b *gateRig) answer(key string, a PermitAnswer, err error) string {
 }
 
 // grant gives n permits to a rank, and checks which attempts begin. It returns the time of the grant.
-func (b *gateRig) grant(key string, r rank, n int, want string) time.Time {
+func (b *permitRig) grant(key string, r rank, n int, want string) time.Time {
 	b.t.Helper()
-	a := PermitAnswer{Rates: gateRates, Granted: time.Now(), Permits: []Permit{{r.priority, r.fairnessKey, slices.Repeat([]int64{10}, n), false}}}
+	a := PermitAnswer{Rates: permitRates, Granted: time.Now(), Permits: []Permit{{r.priority, r.fairnessKey, slices.Repeat([]int64{10}, n), false}}}
 	if got := b.answer(key, a, nil); got != want {
 		b.t.Fatalf("began %q, want %q", got, want)
 	}
@@ -124,7 +124,7 @@ func (b *gateRig) grant(key string, r rank, n int, want string) time.Time {
 }
 
 // wants checks the demands of the open call for a key, as "priority/fairness key×attempts".
-func (b *gateRig) wants(key, want string) {
+func (b *permitRig) wants(key, want string) {
 	b.t.Helper()
 	b.settle()
 	var all []string
@@ -137,27 +137,27 @@ func (b *gateRig) wants(key, want string) {
 		}
 	})
 	if got := strings.Join(all, " "); got != want {
-		b.t.Fatalf("the gate wants %q, want %q", got, want)
+		b.t.Fatalf("the permit queue wants %q, want %q", got, want)
 	}
 }
 
 // takeCalls returns the calls since the last time.
-func (b *gateRig) takeCalls() (calls []PermitCall) {
+func (b *permitRig) takeCalls() (calls []PermitCall) {
 	b.settle()
 	b.locked(func() { calls, b.calls = b.calls, nil })
 	return calls
 }
 
-// corrected returns the corrections of the calls since [gateRig.takeCalls].
-func (b *gateRig) corrected() (all []CostCorrection) {
+// corrected returns the corrections of the calls since [permitRig.takeCalls].
+func (b *permitRig) corrected() (all []CostCorrection) {
 	for _, call := range b.takeCalls() {
 		all = append(all, call.Corrections...)
 	}
 	return all
 }
 
-// settled is like [gateRig.corrected].
-func (b *gateRig) settled() (all []SettledPermit) {
+// settled is like [permitRig.corrected].
+func (b *permitRig) settled() (all []SettledPermit) {
 	for _, call := range b.takeCalls() {
 		all = append(all, call.Settled...)
 	}
@@ -165,7 +165,7 @@ func (b *gateRig) settled() (all []SettledPermit) {
 }
 
 // end ends one of the attempts that have begun last.
-func (b *gateRig) end(i int, r ActivityResult) {
+func (b *permitRig) end(i int, r ActivityResult) {
 	b.locked(func() { r.Attempt = b.given[i].Attempt })
 	b.leader.Complete(r, func(err error) {
 		if err != nil {
@@ -176,7 +176,7 @@ func (b *gateRig) end(i int, r ActivityResult) {
 }
 
 // cause returns why the first activity of an instance waits.
-func (b *gateRig) cause(id string) history.Cause {
+func (b *permitRig) cause(id string) history.Cause {
 	b.t.Helper()
 	in, err := b.leader.Status(b.t.Context(), StatusRequest{Instance: ref(id)})
 	if err != nil || len(in.Causes) == 0 {

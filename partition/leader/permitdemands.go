@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// A call lists only the first attempts of a gate, so that its cost does not grow with the queues. It lists more while
+// A call lists only the first attempts of a permit queue, so that its cost does not grow with the queues. It lists more while
 // the owner grants most of them.
 
-// minGateDepth is the least [gate].depth.
-const minGateDepth = 4
+// minDemandDepth is the least [permitQueue].depth.
+const minDemandDepth = 4
 
-// gateLine has the first attempts of one rank.
-type gateLine struct {
+// demandLine has the first attempts of one rank.
+type demandLine struct {
 	rank rank
 	// standbySince is zero if a node has room for them.
 	standbySince time.Time
@@ -28,9 +28,9 @@ type listedAttempt struct {
 	cost   int64
 }
 
-// addDemands adds the first attempts of a gate.
-func (ac *activities) addDemands(g *gate, call *PermitCall) error {
-	var lines []gateLine
+// addDemands adds the first attempts of a permit queue.
+func (ac *activities) addDemands(g *permitQueue, call *PermitCall) error {
+	var lines []demandLine
 	for _, q := range slices.Clone(g.queues) {
 		first, err := ac.firstLines(g, q)
 		if err != nil {
@@ -45,7 +45,7 @@ func (ac *activities) addDemands(g *gate, call *PermitCall) error {
 			call.Waiting += n
 		}
 	}
-	slices.SortFunc(lines, func(a, b gateLine) int {
+	slices.SortFunc(lines, func(a, b demandLine) int {
 		return cmp.Or(cmp.Compare(b.rank.priority, a.rank.priority), a.turn.compare(b.turn))
 	})
 	lines = lines[:min(len(lines), MaxPermitDemands)]
@@ -70,12 +70,12 @@ func (ac *activities) addDemands(g *gate, call *PermitCall) error {
 }
 
 // mergeLines adds the lines of another queue.
-func mergeLines(lines, others []gateLine) []gateLine {
+func mergeLines(lines, others []demandLine) []demandLine {
 	if len(lines) == 0 {
 		return others
 	}
 	for _, other := range others {
-		i := slices.IndexFunc(lines, func(l gateLine) bool {
+		i := slices.IndexFunc(lines, func(l demandLine) bool {
 			return l.rank == other.rank && (l.standbySince.IsZero() == other.standbySince.IsZero())
 		})
 		if i < 0 {
@@ -93,8 +93,8 @@ func mergeLines(lines, others []gateLine) []gateLine {
 }
 
 // firstLines returns the first attempts of a queue, and no more than nodes have room for. A queue without any room goes on
-// standby, or leaves the gate.
-func (ac *activities) firstLines(g *gate, q *activityQueue) (lines []gateLine, err error) {
+// standby, or leaves the permit queue.
+func (ac *activities) firstLines(g *permitQueue, q *activityQueue) (lines []demandLine, err error) {
 	ranks, err := ac.firstRanks(q)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (ac *activities) firstLines(g *gate, q *activityQueue) (lines []gateLine, e
 	if len(ranks) > 0 && q.onStandby() && (g.yields || g.hasStandbyPermits()) {
 		return nil, nil
 	}
-	most := min(len(ranks)*max(g.depth, minGateDepth, int(min(g.rates.Burst, MaxPermitCosts))), MaxPermitCosts)
+	most := min(len(ranks)*max(g.depth, minDemandDepth, int(min(g.rates.Burst, MaxPermitCosts))), MaxPermitCosts)
 	room := most
 	for room > 0 && !ac.hasRoom(q.work, q.options, room) {
 		room /= 2
@@ -116,7 +116,7 @@ func (ac *activities) firstLines(g *gate, q *activityQueue) (lines []gateLine, e
 	}
 	ranks = ranks[:min(len(ranks), room)]
 	for _, r := range ranks {
-		line := gateLine{rank: r, standbySince: q.standbySince}
+		line := demandLine{rank: r, standbySince: q.standbySince}
 		if q.disk == nil {
 			g.listFromMemory(q.memory.byRank[r], &line, room/len(ranks))
 		} else if err := ac.listFromDisk(g, q.disk.id, &line, room/len(ranks)); err != nil {
@@ -157,7 +157,7 @@ func (ac *activities) dropFirst(q *activityQueue, k *keyQueue) {
 	ac.waiting.inMemory--
 }
 
-func (g *gate) listFromMemory(k *keyQueue, line *gateLine, most int) {
+func (g *permitQueue) listFromMemory(k *keyQueue, line *demandLine, most int) {
 	line.turn = k.turn
 	for _, a := range k.waiting {
 		if a.state != attemptQueued {
@@ -171,7 +171,7 @@ func (g *gate) listFromMemory(k *keyQueue, line *gateLine, most int) {
 	}
 }
 
-func (ac *activities) listFromDisk(g *gate, id queueID, line *gateLine, most int) error {
+func (ac *activities) listFromDisk(g *permitQueue, id queueID, line *demandLine, most int) error {
 	disk := &ac.waiting.disk
 	k, _, err := disk.readKey(id, line.rank)
 	if err != nil {
