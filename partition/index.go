@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/internal/rows"
-	"github.com/reprise-run/reprise/schedule"
 )
 
 // The index has a row for the parent, some ancestors and each tag of a listed orchestration. The key has the task hub, the term
@@ -88,20 +87,6 @@ func reindex(s Store, a Address, r *Record, from, to []term) {
 			s.Set(indexKey(a, r, t), rows.EmptyValue)
 		}
 	}
-}
-
-// setTags replaces the tags if the code has changed them.
-func setTags(s Store, a Address, r *Record, tags map[string]string) {
-	if tags == nil || maps.Equal(tags, r.Tags) {
-		return
-	}
-	if at, ok := r.Tags[schedule.TimeTag]; ok { // the code of a fork does not know it
-		tags = maps.Clone(tags)
-		tags[schedule.TimeTag] = at
-	}
-	before := r.terms()
-	r.Tags = tags
-	reindex(s, a, r, before, r.terms())
 }
 
 // Backfill adds a page of stored instances to the index, from a key of [SlotStart] or of the page before. It reads

@@ -2,11 +2,13 @@ package partition
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/partition/internal/rows"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // Record is the record of an instance. It is small: input and output are in the history.
@@ -359,6 +361,20 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Time(&r.FirstCreated)
 	pack.Binary(c, &r.unreadEvents)
 	c.Bool(&r.RanksOvertaken)
+}
+
+// setTags replaces the tags if the code has changed them.
+func setTags(s Store, a Address, r *Record, tags map[string]string) {
+	if tags == nil || maps.Equal(tags, r.Tags) {
+		return
+	}
+	if at, ok := r.Tags[schedule.TimeTag]; ok { // the code of a fork does not know it
+		tags = maps.Clone(tags)
+		tags[schedule.TimeTag] = at
+	}
+	before := r.terms()
+	r.Tags = tags
+	reindex(s, a, r, before, r.terms())
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
