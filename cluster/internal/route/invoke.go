@@ -59,6 +59,16 @@ func declare[Q, A any](d request[Q, A]) *Request[Q, A] {
 	return &Request[Q, A]{k}
 }
 
+// DeclareChange declares a request that changes one instance and has no answer, so that it can stand beside its only
+// sender. Call it while packages are initialized. head returns the instance, and the identity in the request.
+func DeclareChange[Q any](method peer.Method, call func(*leader.Leader, context.Context, Q) error, head func(*Q) (leader.InstanceRef, *leader.RequestIdentity)) *Request[Q, struct{}] {
+	return declare(request[Q, struct{}]{
+		method: method, call: noAnswer(call),
+		instance: func(q Q) leader.InstanceRef { ref, _ := head(&q); return ref },
+		identity: func(q *Q) *leader.RequestIdentity { _, who := head(q); return who },
+	})
+}
+
 // maxRedated is how often a request gets a new time because the partition finds it too old.
 const maxRedated = 5
 

@@ -25,7 +25,7 @@ type kind struct {
 	partition func(q any) uint32
 }
 
-// declared has all kinds. It does not change after the package is initialized.
+// declared has all kinds. It does not change after all packages are initialized.
 var declared []*kind
 
 func newKind[Q, A any](method peer.Method, call func(*leader.Leader, context.Context, Q) (A, error)) *kind {
