@@ -141,12 +141,11 @@ func rootCommand(p *cli.Program) *cobra.Command {
 		{"Single sign-on:", []*cobra.Command{nodes.LoginCommand(p), nodes.LogoutCommand(p)}},
 		{"A task hub at a glance:", []*cobra.Command{instances.NowCommand(p), instances.CodeCommand(p), instances.WorkersCommand(p)}},
 		{"Releases of Go workers:", []*cobra.Command{instances.ReleasesCommand(p), instances.CanaryCommand(p), instances.WithdrawCommand(p)}},
-		{"Orchestrations:", []*cobra.Command{
+		{"Orchestrations:", append([]*cobra.Command{
 			instances.StartCommand(p), instances.WaitCommand(p), instances.WatchCommand(p), instances.TailCommand(p), instances.StatusCommand(p), instances.WhyCommand(p), instances.StackCommand(p), instances.HistoryCommand(p), instances.TimelineCommand(p), instances.ReproCommand(p),
 			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), flow.ScheduleCommand(p),
 			instances.RaiseCommand(p), instances.QueryCommand(p), instances.UpdateCommand(p), instances.CancelCommand(p), instances.TerminateCommand(p),
-			instances.SuspendCommand(p), instances.ResumeCommand(p), instances.LetFailCommand(p), instances.UnhandledCommand(p), instances.DismissCommand(p), instances.RestartCommand(p), instances.RewindCommand(p), instances.ForkCommand(p), instances.PurgeCommand(p),
-		}},
+		}, instances.SteeringCommands(p)...)},
 		{"Flow control:", []*cobra.Command{flow.QueueCommand(p), flow.LimiterCommand(p)}},
 		{"Stuck activities:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
 		{"Activities that finish outside the cluster:", []*cobra.Command{instances.CompleteCommand(p), instances.FailCommand(p)}},

@@ -10,6 +10,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// SteeringCommands returns the commands with which an operator steers and repairs runs, in the order of the help.
+func SteeringCommands(p *cli.Program) []*cobra.Command {
+	return []*cobra.Command{
+		SuspendCommand(p), ResumeCommand(p), LetFailCommand(p), UnhandledCommand(p), DismissCommand(p),
+		RestartCommand(p), RewindCommand(p), ForkCommand(p), PurgeCommand(p),
+	}
+}
+
 // SuspendCommand returns "reprise suspend".
 func SuspendCommand(p *cli.Program) *cobra.Command {
 	var recursive bool
