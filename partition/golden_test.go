@@ -189,6 +189,7 @@ func stored() map[string][2][]byte {
 		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", repeated: true}).Encode()},
 		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, EditionUnknown: true}).Encode()},
 		"overtaken":   {anAddress.RecordKey(), (&Record{Name: "order", RanksOvertaken: true}).Encode()},
+		"pinned-tags": {anAddress.RecordKey(), (&Record{Name: "order", pinnedTags: []string{"ticket"}}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
 		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", FollowsEdition: true}).Encode()},
 		"family":      {anAddress.RecordKey(), (&Record{Name: "order", Suspended: at(3), SuspendsChildren: true, Above: history.SuspendedAbove{By: "day-1", Reason: "a check"}}).Encode()},

@@ -3,6 +3,8 @@ package partition
 import (
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -201,6 +203,8 @@ type Record struct {
 	unreadEvents history.Unseen
 	// RanksOvertaken is set after a continue-as-new if all code that can replay the history knows [history.Note].Overtaken.
 	RanksOvertaken bool
+	// pinnedTags name the tags that an operator has set or removed, sorted. The code of this execution cannot change them.
+	pinnedTags []string
 
 	checks *checks // see tocheck.go; nil: there are none
 	guard  *guard  // see guard.go; nil: the execution has had no rewind, or only one without a guard
@@ -226,7 +230,7 @@ func (r *Record) Encode() []byte {
 			r.Release != "", len(r.OtherReleases) > 0, r.Home != "", r.Quiet, !r.rewoundUpdates.IsZero(), len(r.unseenUpdates) > 0, r.FollowsEdition,
 			r.SuspendsChildren, r.OnlyAbove, r.Above.By != "", r.Above.Reason != "", r.Generation > 0,
 			r.Chosen, len(r.Input) > 0, r.ParentRun != 0,
-			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), len(r.unreadEvents) > 0, r.RanksOvertaken))
+			r.keepsUnread, len(r.Ancestors) > 0, !r.FirstCreated.IsZero(), len(r.unreadEvents) > 0, r.RanksOvertaken, len(r.pinnedTags) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -361,9 +365,11 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Time(&r.FirstCreated)
 	pack.Binary(c, &r.unreadEvents)
 	c.Bool(&r.RanksOvertaken)
+	pack.Texts(c, &r.pinnedTags)
 }
 
-// setTags replaces the tags if the code has changed them.
+// setTags replaces the tags if the code has changed them. An episode has all tags that its code knows, so those of an
+// operator are added again. They give way if all together are too large, because a start must be able to hold them.
 func setTags(s Store, a Address, r *Record, tags map[string]string) {
 	if tags == nil || maps.Equal(tags, r.Tags) {
 		return
@@ -372,6 +378,50 @@ func setTags(s Store, a Address, r *Record, tags map[string]string) {
 		tags = maps.Clone(tags)
 		tags[schedule.TimeTag] = at
 	}
+	if len(r.pinnedTags) > 0 {
+		all := maps.Clone(tags)
+		for _, name := range r.pinnedTags {
+			delete(all, name)
+			if value, ok := r.Tags[name]; ok {
+				all[name] = value
+			}
+		}
+		if history.TagBytes(all) <= history.MaxTagsBytes {
+			tags = all
+		} else {
+			r.pinnedTags = nil
+		}
+	}
+	replaceTags(s, a, r, tags)
+}
+
+// PinTags sets and removes tags for an operator. If the record would grow too large, it changes nothing and says why.
+func PinTags(s Store, a Address, r *Record, set map[string]string, remove []string) (refusal error) {
+	tags, pinned := map[string]string{}, slices.AppendSeq(slices.Clone(r.pinnedTags), maps.Keys(set))
+	maps.Copy(tags, r.Tags)
+	maps.Copy(tags, set)
+	for _, name := range remove {
+		if _, ok := tags[name]; ok {
+			delete(tags, name)
+			pinned = append(pinned, name)
+		}
+	}
+	slices.Sort(pinned)
+	pinned = slices.Compact(pinned)
+	if size := history.TagBytes(tags); size > history.MaxTagsBytes && size > history.TagBytes(r.Tags) {
+		return fmt.Errorf("the instance would have tags of %d bytes; at most %d are allowed", size, history.MaxTagsBytes)
+	}
+	if size := len(strings.Join(pinned, "")); size > history.MaxTagsBytes {
+		return fmt.Errorf("the names of all tags that were changed by hand would have %d bytes; at most %d are allowed", size, history.MaxTagsBytes)
+	}
+	r.pinnedTags = pinned
+	replaceTags(s, a, r, tags)
+	s.Set(a.RecordKey(), r.Encode()) // its place in the lists stays
+	return nil
+}
+
+// replaceTags never changes the old map, which answers may share.
+func replaceTags(s Store, a Address, r *Record, tags map[string]string) {
 	before := r.terms()
 	r.Tags = tags
 	reindex(s, a, r, before, r.terms())
@@ -451,6 +501,9 @@ func (r *Record) String() string {
 	}
 	if len(r.Tags) > 0 {
 		l.add("tags=%q", r.Tags)
+	}
+	if len(r.pinnedTags) > 0 {
+		l.add("pinned=%q", r.pinnedTags)
 	}
 	if !r.CancelRequested.IsZero() {
 		l.add("cancel=%q", r.CancelReason)

@@ -34,6 +34,7 @@ func TestThreeNodes(t *testing.T) {
 		"links": testLinks, "steer": testSteer, "failure": testFailure, "history": testHistory, "lists": testListsAndPurges,
 		"entities": testEntities, "payloads": testPayloads, "mistakes": testMistakes, "strangers": testStrangers, "withdrawal": testWithdrawal,
 		"case": testCaseOfNames, "proxies": testProxies, "charsets": testCharsets, "unnamed": testUnnamedSignal, "traces": testTraceHeaders,
+		"tags": testTagsAtOtherLeaders,
 	} {
 		t.Run(name, func(t *testing.T) { test(api{t: t, node: nodes["n2"].node}) })
 	}

@@ -279,3 +279,16 @@ func TestOperationsHaveRolesAndAudit(t *testing.T) {
 	a.node.HTTPAPI().(*httpapi.Handler).Stop(t.Context())
 	wait.Wait()
 }
+
+// testTagsAtOtherLeaders needs several nodes. A repeated request must not take back a later change.
+func testTagsAtOtherLeaders(a api) {
+	first := []string{"Reprise-Request-Id: first", fmt.Sprint("Reprise-Request-Time: ", time.Now().UnixNano())}
+	for i := range 8 {
+		id := fmt.Sprintf(`?taskHub=tagged {"instanceId":"t%d",`, i)
+		a.op("Start"+id+`"name":"gate"}`, 200, `…`)
+		a.op("Tag"+id+`"set":{"n":"1"}}`, 200, `{}`, first...)
+		a.op("Tag"+id+`"set":{"n":"2"}}`, 200, `{}`)
+		a.op("Tag"+id+`"set":{"n":"1"}}`, 200, `{}`, first...)
+	}
+	a.op(`CountInstances?taskHub=tagged {"filter":{"tags":{"n":"2"}}}`, 200, `{"groups":{"":8}}`)
+}

@@ -10,7 +10,10 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // errRepeats refuses a restart without the caller's consent.
@@ -33,6 +36,9 @@ func (m *Rooms) bindSteering(h api.Handlers) {
 	})
 	api.Bind(h, api.Resume, func(ctx context.Context, c api.Call, p api.ReasonParams) (api.None, error) {
 		return api.None{}, m.Runs.Resume(ctx, api.ResumeRequest{Instance: c.Instance(p.ID), Run: c.Run, Reason: p.Reason, Identity: c.Identity})
+	})
+	api.Bind(h, api.Tag, func(ctx context.Context, c api.Call, p api.TagParams) (api.None, error) {
+		return api.None{}, m.Runs.Tag(ctx, api.TagRequest{Instance: c.Instance(p.ID), Run: c.Run, Change: p.TagChange, Identity: c.Identity})
 	})
 	api.Bind(h, api.Rewind, func(ctx context.Context, c api.Call, p api.RewindParams) (api.None, error) {
 		return api.None{}, m.Repairs.Rewind(ctx, api.RewindRequest{
@@ -59,6 +65,25 @@ func (m *Rooms) bindSteering(h api.Handlers) {
 		n, err := m.Runs.Purge(ctx, api.PurgeRequest{Instance: c.Instance(p.ID), Run: c.Run, Identity: c.Identity}, p.Recursive)
 		return api.Purged{Count: n}, err
 	})
+}
+
+// tagLevel is the format level from which a record says which tags an operator has changed.
+const tagLevel = 8
+
+var tagRoute = route.DeclareChange("instance/tag", (*leader.Leader).Tag, func(q *api.TagRequest) (api.InstanceRef, *api.RequestIdentity) {
+	return q.Instance, &q.Identity
+})
+
+// Tag changes the tags of an orchestration. Errors: [local.ErrNeedsUpgrade], and those of [leader.Leader.Tag].
+func (rs *Runs) Tag(ctx context.Context, req api.TagRequest) error {
+	if err := rs.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	if rs.layouts.FormatLevel() < tagLevel {
+		return fmt.Errorf("%w: tags can be changed by hand from format level %d on", local.ErrNeedsUpgrade, tagLevel)
+	}
+	_, err := tagRoute.Invoke(ctx, rs.router, req)
+	return err
 }
 
 func forkRequest(c api.Call, p api.ForkParams) ForkRequest {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
@@ -13,7 +14,7 @@ import (
 // SteeringCommands returns the commands with which an operator steers and repairs runs, in the order of the help.
 func SteeringCommands(p *cli.Program) []*cobra.Command {
 	return []*cobra.Command{
-		SuspendCommand(p), ResumeCommand(p), LetFailCommand(p), UnhandledCommand(p), DismissCommand(p),
+		SuspendCommand(p), ResumeCommand(p), TagCommand(p), LetFailCommand(p), UnhandledCommand(p), DismissCommand(p),
 		RestartCommand(p), RewindCommand(p), ForkCommand(p), PurgeCommand(p),
 	}
 }
@@ -67,6 +68,32 @@ func noteStillSuspended(ctx context.Context, p *cli.Program, c *client.Client, i
 	case !in.Suspended.IsZero():
 		p.Note("%q is still suspended%s", id, cli.Because(in.SuspendReason))
 	}
+}
+
+// TagCommand returns "reprise tag".
+func TagCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	cmd := &cobra.Command{
+		Use:   "tag ID [NAME=VALUE]...",
+		Short: "Set and remove tags of an orchestration",
+		Long: `Set and remove tags of an orchestration, which may have ended. Its other tags stay.
+"reprise list --tag" finds it by the new ones at once.
+
+Its code does not see the change, and cannot undo it, until it continues as new.`,
+		Example: `  reprise tag order-42 ticket=OPS-7 --remove urgent`,
+		Args:    func(cmd *cobra.Command, args []string) error { return cli.OneID(cmd, args[:min(len(args), 1)]) },
+	}
+	t.Flags(cmd)
+	remove := cmd.Flags().StringArray("remove", nil, "`NAME` of a tag to remove; can be repeated")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		set, err := cli.TagsOf(args[1:])
+		if err != nil {
+			return cli.Usage("want NAME=VALUE for each tag after the ID; to remove one, use --remove NAME")
+		}
+		_, err = client.Do(ctx, c, api.Tag, api.TagParams{ID: history.InstanceID(args[0]), TagChange: api.TagChange{Set: set, Remove: *remove}})
+		return err
+	})
+	return cmd
 }
 
 // RestartCommand returns "reprise restart".
