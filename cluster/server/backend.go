@@ -19,9 +19,19 @@ import (
 type Backend interface {
 	// Operations returns the handlers for the table of operations.
 	Operations() api.Handlers
+	// MemoryBudget limits what requests and answers take.
+	MemoryBudget() memory.Budget
 
-	// Orchestrations.
+	runCalls
+	repairCalls
+	hubCalls
+	adminCalls
+	backupCalls
+	workerCalls
+}
 
+// runCalls are what the server needs of [cluster.Runs].
+type runCalls interface {
 	// StartInstance returns when the start is committed.
 	StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error)
 	// Execute starts an instance and returns when it has ended. If ctx is done first, the
@@ -35,8 +45,6 @@ type Backend interface {
 	// Cancel returns when the cancellation is committed. An instance that has ended stays as
 	// it is.
 	Cancel(ctx context.Context, req leader.CancelRequest) error
-	// Rewind lets an instance that has failed run on from before its failure.
-	Rewind(ctx context.Context, req leader.RewindRequest) error
 	// CompleteActivity returns when the outcome, or the next attempt, is committed.
 	CompleteActivity(ctx context.Context, req leader.CompleteRequest) error
 	// HeartbeatActivity returns when the progress is committed.
@@ -57,15 +65,10 @@ type Backend interface {
 	Suspend(ctx context.Context, req leader.SuspendRequest) error
 	// Resume returns when the instance is resumed. One that is not suspended stays as it is.
 	Resume(ctx context.Context, req leader.ResumeRequest) error
-	// Restart returns when the start of the new instance is committed.
-	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
 	// Purge deletes an ended instance, perhaps with its children, and returns how many it has deleted.
 	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
 	ReadStream(context.Context, leader.StreamRequest) (leader.StreamPage, error)
 	Streams(context.Context, leader.StreamsRequest) ([]history.StreamInfo, error)
-
-	// Entities.
-
 	// Signal returns when the operation is committed.
 	Signal(ctx context.Context, req leader.SignalRequest) error
 	// Entity is a linearizable read. An entity that was never used is not an error.
@@ -73,28 +76,57 @@ type Backend interface {
 	// Entities returns a page of the list of entities in all partitions.
 	Entities(ctx context.Context, q cluster.EntitiesQuery) (cluster.EntitiesList, error)
 	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
-
-	// Lists.
-
 	// Instances returns a page of a list, newest first.
 	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
 	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
 	EndedInstances(ctx context.Context, q cluster.EndedQuery) (cluster.EndedList, error)
+	// CountRefusal counts a call that the server has refused under load.
+	CountRefusal(history.TaskHub, error)
+}
 
-	// Jobs.
-
+// repairCalls are what the server needs of [cluster.Repairs].
+type repairCalls interface {
+	// Rewind lets an instance that has failed run on from before its failure.
+	Rewind(ctx context.Context, req leader.RewindRequest) error
+	// Restart returns when the start of the new instance is committed.
+	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
 	// StartJob starts a job, and returns how many orchestrations match now.
 	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
 	// Job describes a job of a task hub.
 	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error)
+}
 
-	// Task hubs.
-
+// hubCalls are what the server needs of [cluster.Hubs].
+type hubCalls interface {
 	// EmptyTaskHub returns when everything in a task hub is deleted. Its settings stay.
 	EmptyTaskHub(ctx context.Context, name history.TaskHub) error
+}
 
-	// Workers.
+// adminCalls are what the server needs of [cluster.Admin].
+type adminCalls interface {
+	// Describe returns what the node knows about the cluster.
+	Describe(ctx context.Context) (cluster.Description, error)
+	// Changes returns the newest news as soon as its number is higher than seen.
+	Changes(ctx context.Context, seen uint64) (cluster.News, error)
+	// Strained reports whether the cluster is close to overload. It does not wait.
+	Strained() bool
+	// ClusterID is what the server proves to a client at the start of a connection.
+	ClusterID() string
+}
 
+// backupCalls are what the server needs of [cluster.Backups].
+type backupCalls interface {
+	// BeginBackup makes all partitions take part in a new cut.
+	BeginBackup(ctx context.Context) (cluster.Cut, error)
+	// ReadBackup returns a page of a partition as of a cut.
+	ReadBackup(ctx context.Context, req cluster.BackupRead) (cluster.BackupPage, error)
+	// EndBackup lets all nodes forget a cut.
+	EndBackup(ctx context.Context, cut uint64)
+	RecordBackup(ctx context.Context, cluster string) error
+}
+
+// workerCalls are what the server needs of [cluster.Hosts].
+type workerCalls interface {
 	// ConnectWorker sends work items until the worker is gone.
 	ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error
 	// AnswerWorkItem ignores an answer that is not wanted any more.
@@ -104,29 +136,4 @@ type Backend interface {
 	ConnectGoWorker(ctx context.Context, from workers.Caller, stream workerconn.Stream) error
 	// AnswerRefused says that a worker has answered with a token that has expired.
 	AnswerRefused(ctx context.Context, a workers.Answer, refusal error) error
-
-	// The cluster.
-
-	// Describe returns what the node knows about the cluster.
-	Describe(ctx context.Context) (cluster.Description, error)
-	// BeginBackup makes all partitions take part in a new cut.
-	BeginBackup(ctx context.Context) (cluster.Cut, error)
-	// ReadBackup returns a page of a partition as of a cut.
-	ReadBackup(ctx context.Context, req cluster.BackupRead) (cluster.BackupPage, error)
-	// EndBackup lets all nodes forget a cut.
-	EndBackup(ctx context.Context, cut uint64)
-	RecordBackup(ctx context.Context, cluster string) error
-
-	// The node itself. The server calls these for its own needs.
-
-	// Changes returns the newest news as soon as its number is higher than seen.
-	Changes(ctx context.Context, seen uint64) (cluster.News, error)
-	// Strained reports whether the cluster is close to overload. It does not wait.
-	Strained() bool
-	// ClusterID is what the server proves to a client at the start of a connection.
-	ClusterID() string
-	// MemoryBudget limits what requests and answers take.
-	MemoryBudget() memory.Budget
-	// CountRefusal counts a call that the server has refused under load.
-	CountRefusal(history.TaskHub, error)
 }

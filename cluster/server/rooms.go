@@ -1,8 +1,11 @@
 package server
 
 import (
+	"context"
+
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -12,20 +15,27 @@ func New(node *cluster.Node, c Config) *Server {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
 	c.NoKeepalive = c.NoKeepalive || node.Dev()
-	return NewFor(rooms{node, node.Runs(), node.Repairs(), node.Hubs(), node.Admin(), node.Backups(), node.Diagnosis(), node.Hosts()}, c)
+	return NewFor(rooms{node, node.Runs(), node.Repairs(), node.Hubs(), node.Admin(), node.Backups(), node.Hosts()}, c)
 }
 
 // rooms is the [Backend] of a node: each call goes to the room that has it.
 type rooms struct {
 	node *cluster.Node
-	*cluster.Runs
-	*cluster.Repairs
-	*cluster.Hubs
-	*cluster.Admin
-	*cluster.Backups
-	*cluster.Diagnosis
-	*cluster.Hosts
+	runCalls
+	repairCalls
+	hubCalls
+	adminCalls
+	backupCalls
+	workerCalls
 }
 
 func (r rooms) MemoryBudget() memory.Budget { return r.node.MemoryBudget() }
 func (r rooms) Operations() api.Handlers    { return r.node.Operations() }
+
+// A backend may lack the next two methods. The server asks whether it has them.
+
+func (r rooms) RefusesPlain(hub history.TaskHub) bool { return r.node.Hosts().RefusesPlain(hub) }
+
+func (r rooms) WriteActivityStream(ctx context.Context, req api.WriteRequest) error {
+	return r.node.Runs().WriteActivityStream(ctx, req)
+}
