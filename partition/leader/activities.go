@@ -8,9 +8,11 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
-// activities gives the pending activities of the partition to nodes, and takes their results.
+// activities gives the pending activities of the partition to nodes, and takes their results. It decides what
+// happens to one attempt. Its parts keep the attempts that cannot begin yet, and find those of earlier leaders.
 type activities struct {
 	*base
 	instances *instances
@@ -22,29 +24,28 @@ type activities struct {
 	running   int          // attempts that nodes run
 	episodes  taskEpisodes // where the inputs of the activities are
 
-	// Attempts that wait for a node with room.
-	waiting      waitingQueues
-	serving      serving
-	permitQueues permitQueues
-	lastTicket   uint64
-	waitingBytes int64 // what they have taken from the node's pool
+	waiting  waitingAttempts
+	permits  permitWaits
+	notes    waitNotes
+	recovery activityRecovery
 
-	// Until the survey is over, it is not known which attempts of earlier leaders still run.
-	surveyed         bool
-	surveyedAt       time.Duration      // by the loop's uptime
-	afterSurvey      []input            // results and requests that wait for the survey
-	lostBeforeSurvey map[AttemptID]bool // attempts whose nodes died during the survey
-	late             lateSurvey
-
-	// Pending activities that are only in the state.
-	nextPending []byte      // where the next page of them begins; nil: all were read once
-	recovering  int         // of those that were read so far: how many wait for a commit
-	released    [][2][]byte // ranges of them whose instances were resumed, or have canceled many
-
-	unnoted  unnoted
 	holds    atomic.Int32 // calls of [Leader.HoldAttempts] that are not released; any goroutine may change it
 	suspects suspects
 	repairs  repairWaits
+}
+
+// connectParts creates the parts of ac, and gives them pointers to each other. ac must not move afterwards.
+func (ac *activities) connectParts() {
+	ac.waiting = waitingAttempts{
+		base: ac.base, activities: ac, instances: ac.instances, permits: &ac.permits, recovery: &ac.recovery, notes: &ac.notes,
+		queues: waitingQueues{disk: diskQueues{rows: state.Scratch{Find: ac.cfg.Scratch}}},
+	}
+	ac.permits = permitWaits{base: ac.base, activities: ac, readers: ac.readers, waiting: &ac.waiting, recovery: &ac.recovery}
+	ac.notes = waitNotes{base: ac.base, activities: ac, instances: ac.instances, waiting: &ac.waiting, recovery: &ac.recovery}
+	ac.recovery = activityRecovery{
+		base: ac.base, activities: ac, instances: ac.instances, timers: ac.timers, waiting: &ac.waiting, notes: &ac.notes,
+		lostBeforeSurvey: make(map[AttemptID]bool),
+	}
 }
 
 // attempt is a pending activity in memory. Its id is that of the newest attempt.
@@ -106,7 +107,7 @@ func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	if caller := ac.callerOf(a); caller != a.row.Caller() { // so that it waits in the queue of that release
 		partition.RecordCaller(&ac.state, in.addr, task.ID, a.row, caller)
 	}
-	if a.row.Canceled && !ac.isUnsent(a) || ac.handsOver() && ac.needsNote(a) {
+	if a.row.Canceled && !ac.notes.isUnsent(a) || ac.handsOver() && ac.notes.needsNote(a) {
 		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
 	}
 	in.attach(a)
@@ -152,10 +153,10 @@ func (ac *activities) setState(a *attempt, to attemptState) {
 		a.permit = nil
 	}
 	if to == attemptFinished || to == attemptGone {
-		ac.returnPermit(a)
+		ac.permits.returnPermit(a)
 	}
 	if a.state == attemptQueued {
-		ac.giveBytes(a)
+		ac.waiting.giveBytes(a)
 	}
 	if to == attemptRunning {
 		ac.running++
@@ -179,14 +180,14 @@ func (in *loadedInstance) attach(a *attempt) {
 
 // dispatch gives a committed attempt to a node, or puts it into its queue.
 func (ac *activities) dispatch(a *attempt) {
-	q := ac.queueOf(a.id.Hub, a.row)
+	q := ac.waiting.queueOf(a.id.Hub, a.row)
 	recovered, admitted := a.recovered, a.admitted
 	a.recovered, a.admitted = false, false
 	if a.recordingIntent {
 		a.recordingIntent = false
 		q.recordingIntent--
 		if !a.hasIntent() && a.permit != nil && a.permit.expires <= ac.uptime {
-			ac.returnPermit(a) // the removal of its note took too long
+			ac.permits.returnPermit(a) // the removal of its note took too long
 		}
 	}
 	if a.state != attemptCommitting {
@@ -201,18 +202,18 @@ func (ac *activities) dispatch(a *attempt) {
 		if hasIntent {
 			ac.withdrawIntent(a)
 		}
-		ac.planNote(a, longWait)
+		ac.notes.planNote(a, longWait)
 		ac.detach(a)
 		return
 	}
 	if a.ticket == (ticket{}) {
-		a.ticket = ac.ticketFor(a.row)
+		a.ticket = ac.waiting.ticketFor(a.row)
 	}
 	if recovered {
-		ac.serving.wanted = true
+		ac.waiting.serving.wanted = true
 	} else if (hasIntent || admitted || q.empty()) && ac.tryDispatch(a) {
 		if admitted {
-			ac.serving.countBegun(ac.uptime, 1)
+			ac.waiting.serving.countBegun(ac.uptime, 1)
 		}
 		return
 	}
@@ -226,10 +227,10 @@ func (ac *activities) dispatch(a *attempt) {
 	if ac.keepSuspect(a) {
 		return
 	}
-	ac.returnPermit(a)
+	ac.permits.returnPermit(a)
 	a.refused = a.refused || hasIntent || admitted
-	ac.planNote(a, ac.kindOfWait(q, a))
-	ac.endIfFailed(ac.enqueue(q, a))
+	ac.notes.planNote(a, ac.notes.kindOfWait(q, a))
+	ac.endIfFailed(ac.waiting.enqueue(q, a))
 }
 
 // tryDispatch gives an attempt to the dispatcher, with a new fence. It returns false if no
@@ -244,13 +245,13 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 			return false
 		}
 		if hasNote(a.row, ac.epoch) {
-			return ac.dispatchNoted(a)
+			return ac.notes.dispatchNoted(a)
 		}
 		if level := ac.levelOf(a); level > 0 || atMostOnce(a.row) {
 			return ac.recordIntent(a, level)
 		}
 	}
-	if !ac.worthReading(a) {
+	if !ac.waiting.worthReading(a) {
 		return false
 	}
 	scheduled, err := ac.scheduledOf(a)
@@ -295,11 +296,11 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		return false
 	}
 	if !ac.cfg.Dispatcher.Dispatch(task) {
-		ac.readInVain(a, &task)
+		ac.waiting.readInVain(a, &task)
 		return false
 	}
 	a.refused = false
-	ac.unnoted.remove(taskRef{a.instance.ref, a.id.TaskID})
+	ac.notes.unnoted.remove(taskRef{a.instance.ref, a.id.TaskID})
 	ac.setState(a, attemptRunning)
 	a.scheduled = nil // it may be large, and is rarely needed again
 	return true

@@ -59,7 +59,7 @@ func (ac *activities) checkStarted(a *attempt) error {
 		return nil
 	case a.instance.record.IsStopped():
 		return nil // it has the full time again when the instance is resumed
-	case a.instance.attempts[a.id.TaskID] != a && ac.mayBeFound(a.id.Hub, a.row):
+	case a.instance.attempts[a.id.TaskID] != a && ac.recovery.mayBeFound(a.id.Hub, a.row):
 		return nil // a node may run it; if none does, it is found after the survey
 	}
 	ac.ensureAttached(a)

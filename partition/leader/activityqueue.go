@@ -95,20 +95,20 @@ func (t ticket) compare(other ticket) int { return bytes.Compare(t[:], other[:])
 func (t ticket) time() time.Time { return time.Unix(0, int64(binary.BigEndian.Uint64(t[:])^1<<63)) }
 
 // newTicket returns a ticket that comes after all others for the same time.
-func (ac *activities) newTicket(at time.Time) (t ticket) {
-	ac.lastTicket++
+func (wa *waitingAttempts) newTicket(at time.Time) (t ticket) {
+	wa.lastTicket++
 	binary.BigEndian.PutUint64(t[:], uint64(at.UnixNano())^1<<63)
-	binary.BigEndian.PutUint64(t[8:], ac.lastTicket)
+	binary.BigEndian.PutUint64(t[8:], wa.lastTicket)
 	return t
 }
 
 // ticketFor returns the ticket of an activity's present attempt. The time comes from the row, so every
 // leader finds the same order. A retry waits from the end of its back-off.
-func (ac *activities) ticketFor(row *partition.Activity) ticket {
+func (wa *waitingAttempts) ticketFor(row *partition.Activity) ticket {
 	if row.NextAttempt.After(row.First) {
-		return ac.newTicket(row.NextAttempt)
+		return wa.newTicket(row.NextAttempt)
 	}
-	return ac.newTicket(row.First)
+	return wa.newTicket(row.First)
 }
 
 // claim returns the turn for an attempt's fairness key, if the attempt is its only one. A refused attempt

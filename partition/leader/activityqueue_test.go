@@ -234,7 +234,7 @@ func TestNamesThatNobodyRunsCostNothing(t *testing.T) {
 		if n := b.askedPerSlot(); n > 2*alwaysAwake {
 			t.Errorf("the dispatcher was asked %d times for each slot", n)
 		}
-		if n := len(b.leader.loop.activities.waiting.byKey); n > names/3 {
+		if n := len(b.leader.loop.activities.waiting.queues.byKey); n > names/3 {
 			t.Errorf("%d queues are in memory", n)
 		}
 		b.locked(func() { b.given, b.room["name7"], b.room["name1400"] = nil, 1, 1 })
@@ -272,7 +272,7 @@ func TestManyTaskHubsWaitForOneActivity(t *testing.T) {
 			for i := range hubs {
 				b.start(fmt.Sprintf("hub%d/i%[1]d", i), &history.TaskScheduled{Name: "busy"}, &history.TaskScheduled{Name: "busy"})
 			}
-			if n := len(b.leader.loop.activities.waiting.awake); n > maxAwakeQueues {
+			if n := len(b.leader.loop.activities.waiting.queues.awake); n > maxAwakeQueues {
 				t.Errorf("%d queues are awake", n)
 			}
 			if hubs < maxAwakeQueues {

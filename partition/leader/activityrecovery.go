@@ -6,9 +6,32 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
+// activityRecovery brings the pending activities that are only in the state into memory: after a change of leader,
+// and when their instance is resumed.
+//
 // A new leader does not know which attempts of earlier leaders still run, so it surveys the
 // nodes first. Then it reads the pending activities from the state, page by page, and
 // queues those that no node runs.
+type activityRecovery struct {
+	*base
+	activities *activities
+	instances  *instances
+	timers     *timers
+	waiting    *waitingAttempts
+	notes      *waitNotes
+
+	// Until the survey is over, it is not known which attempts of earlier leaders still run.
+	surveyed         bool
+	surveyedAt       time.Duration      // by the loop's uptime
+	afterSurvey      []input            // results and requests that wait for the survey
+	lostBeforeSurvey map[AttemptID]bool // attempts whose nodes died during the survey
+	late             lateSurvey
+
+	// Pending activities that are only in the state.
+	nextPending []byte      // where the next page of them begins; nil: all were read once
+	recovering  int         // of those that were read so far: how many wait for a commit
+	released    [][2][]byte // ranges of them whose instances were resumed, or have canceled many
+}
 
 // surveyResult is an input: the attempts that nodes run, or hold the results of.
 type surveyResult []AttemptID
@@ -16,7 +39,7 @@ type surveyResult []AttemptID
 func (ids surveyResult) fail() {}
 
 func (ids surveyResult) handle(l *loop) error {
-	postponed, err := l.activities.endSurvey(ids)
+	postponed, err := l.activities.recovery.endSurvey(ids)
 	if err != nil {
 		return err
 	}
@@ -29,34 +52,34 @@ func (ids surveyResult) handle(l *loop) error {
 }
 
 // postpone makes an input wait until the survey is over. It returns false if too many wait.
-func (ac *activities) postpone(i input) bool {
-	if len(ac.afterSurvey) >= ac.cfg.Limits.Results {
+func (rc *activityRecovery) postpone(i input) bool {
+	if len(rc.afterSurvey) >= rc.cfg.Limits.Results {
 		return false
 	}
-	ac.afterSurvey = append(ac.afterSurvey, i)
+	rc.afterSurvey = append(rc.afterSurvey, i)
 	return true
 }
 
 // endSurvey takes over the attempts that the survey found, and begins to read the pending
 // activities. It returns the inputs that waited for the survey.
-func (ac *activities) endSurvey(found []AttemptID) (postponed []input, err error) {
+func (rc *activityRecovery) endSurvey(found []AttemptID) (postponed []input, err error) {
 	for _, id := range found {
-		if ac.lostBeforeSurvey[id] {
+		if rc.lostBeforeSurvey[id] {
 			continue // its node died during the survey
 		}
-		if err := ac.adopt(id); err != nil {
+		if err := rc.adopt(id); err != nil {
 			return nil, err
 		}
 	}
-	postponed, ac.afterSurvey = ac.afterSurvey, nil
-	if len(ac.late.awaited) == 0 {
-		ac.lostBeforeSurvey = nil
+	postponed, rc.afterSurvey = rc.afterSurvey, nil
+	if len(rc.late.awaited) == 0 {
+		rc.lostBeforeSurvey = nil
 	}
-	if !ac.surveyed {
-		ac.surveyed, ac.surveyedAt = true, ac.uptime
-		ac.nextPending, _ = partition.TableRange(ac.cfg.Partition, partition.TableActivities)
+	if !rc.surveyed {
+		rc.surveyed, rc.surveyedAt = true, rc.uptime
+		rc.nextPending, _ = partition.TableRange(rc.cfg.Partition, partition.TableActivities)
 	}
-	ac.readSettled()
+	rc.readSettled()
 	return postponed, nil
 }
 
@@ -69,45 +92,45 @@ const superseded = "there is a newer attempt"
 func sameEra(a, b uint64) bool { return a>>32 == b>>32 }
 
 // adopt takes over an attempt of an earlier leader, or cancels it.
-func (ac *activities) adopt(id AttemptID) error {
-	if id.Fence.Epoch >= ac.epoch {
+func (rc *activityRecovery) adopt(id AttemptID) error {
+	if id.Fence.Epoch >= rc.epoch {
 		return nil // this leader dispatched it during the survey
 	}
-	in, err := ac.instances.load(InstanceRef{id.Hub, id.Instance})
+	in, err := rc.instances.load(InstanceRef{id.Hub, id.Instance})
 	if err != nil {
 		return err
 	}
 	var row *partition.Activity
-	if in.record != nil && in.record.Execution == id.Execution && id.Partition == ac.cfg.Partition {
-		if row, err = ac.pendingRow(in, id.TaskID); err != nil {
+	if in.record != nil && in.record.Execution == id.Execution && id.Partition == rc.cfg.Partition {
+		if row, err = rc.activities.pendingRow(in, id.TaskID); err != nil {
 			return err
 		}
 	}
 	a := in.attempts[id.TaskID]
 	switch {
-	case !sameEra(id.Fence.Epoch, ac.epoch), row == nil, row.Execution != id.Execution, !row.Outside.IsZero(), // it waits for completion by its token
+	case !sameEra(id.Fence.Epoch, rc.epoch), row == nil, row.Execution != id.Execution, !row.Outside.IsZero(), // it waits for completion by its token
 		atMostOnce(row) && row.MayHaveBegun != id.Fence,
 		id.Fence.Compare(row.LastFailed) <= 0, row.Outdates(id.Fence):
-		ac.cfg.Dispatcher.Cancel(id, "")
+		rc.cfg.Dispatcher.Cancel(id, "")
 	case a == nil:
 		a := &attempt{instance: in, id: id, row: row}
-		ac.removeNote(a)
-		ac.setState(a, attemptRunning)
+		rc.notes.removeNote(a)
+		rc.activities.setState(a, attemptRunning)
 		in.attach(a)
-		ac.tellIfCanceled(a)
-		if isPast(row.StartBy, ac.now) {
-			partition.RecordBegun(&ac.state, in.addr, id.TaskID, row)
+		rc.activities.tellIfCanceled(a)
+		if isPast(row.StartBy, rc.now) {
+			partition.RecordBegun(&rc.state, in.addr, id.TaskID, row)
 		}
-		return ac.retractOther(a)
+		return rc.activities.retractOther(a)
 	case a.id == id && a.state == attemptRunning: // two nodes have it, because its worker has moved
-	case a.state == attemptRunning && a.id.Fence.Epoch < ac.epoch && id.Fence.Compare(a.id.Fence) > 0:
-		ac.cfg.Dispatcher.Cancel(a.id, superseded)
+	case a.state == attemptRunning && a.id.Fence.Epoch < rc.epoch && id.Fence.Compare(a.id.Fence) > 0:
+		rc.cfg.Dispatcher.Cancel(a.id, superseded)
 		a.id = id
-		ac.setState(a, attemptRunning)
-		ac.tellIfCanceled(a)
-		return ac.retractOther(a)
+		rc.activities.setState(a, attemptRunning)
+		rc.activities.tellIfCanceled(a)
+		return rc.activities.retractOther(a)
 	default:
-		ac.cfg.Dispatcher.Cancel(id, superseded)
+		rc.cfg.Dispatcher.Cancel(id, superseded)
 	}
 	return nil
 }
@@ -122,56 +145,56 @@ func (ac *activities) pendingRow(in *loadedInstance, taskID int32) (*partition.A
 }
 
 // due: pending activities are read when the survey is over, when an instance was resumed, and to find repaired ones.
-func (ac *activities) due() time.Duration {
-	return dueIf(ac.surveyed && (ac.nextPending != nil || len(ac.released) > 0 || ac.repairs.next != nil))
+func (rc *activityRecovery) due() time.Duration {
+	return dueIf(rc.surveyed && (rc.nextPending != nil || len(rc.released) > 0 || rc.activities.repairs.next != nil))
 }
 
 // recoverPage reads a page of pending activities and dispatches those that no node runs. It
 // reads all activities once, and later those of instances that were resumed.
-func (ac *activities) recoverPage() (err error) {
-	if ac.nextPending != nil {
-		_, end := partition.TableRange(ac.cfg.Partition, partition.TableActivities)
-		ac.nextPending, err = ac.recoverFrom(ac.nextPending, end)
-		ac.readSettled()
+func (rc *activityRecovery) recoverPage() (err error) {
+	if rc.nextPending != nil {
+		_, end := partition.TableRange(rc.cfg.Partition, partition.TableActivities)
+		rc.nextPending, err = rc.recoverFrom(rc.nextPending, end)
+		rc.readSettled()
 		return err
 	}
-	if len(ac.released) == 0 {
-		return ac.searchRepairs()
+	if len(rc.released) == 0 {
+		return rc.activities.searchRepairs()
 	}
-	next := &ac.released[0]
-	if next[0], err = ac.recoverFrom(next[0], next[1]); next[0] == nil {
-		ac.released = ac.released[1:]
+	next := &rc.released[0]
+	if next[0], err = rc.recoverFrom(next[0], next[1]); next[0] == nil {
+		rc.released = rc.released[1:]
 	}
 	return err
 }
 
 // recoverFrom recovers a page of the pending activities in a range. It returns where the next page
 // begins; nil at the end.
-func (ac *activities) recoverFrom(from, to []byte) (next []byte, err error) {
-	return ac.readPending(from, to, func(addr partition.Address, id int32, row *partition.Activity) error {
-		if err := ac.recover(addr, id, row); err != nil {
+func (rc *activityRecovery) recoverFrom(from, to []byte) (next []byte, err error) {
+	return rc.readPending(from, to, func(addr partition.Address, id int32, row *partition.Activity) error {
+		if err := rc.recover(addr, id, row); err != nil {
 			return err
 		}
-		ac.wakeIfRepaired(addr, id, row)
+		rc.activities.wakeIfRepaired(addr, id, row)
 		return nil
 	})
 }
 
 // readPending is like recoverFrom, but calls visit.
-func (ac *activities) readPending(from, to []byte, visit func(partition.Address, int32, *partition.Activity) error) (next []byte, err error) {
+func (rc *activityRecovery) readPending(from, to []byte, visit func(partition.Address, int32, *partition.Activity) error) (next []byte, err error) {
 	type pending struct {
 		addr partition.Address
 		id   int32
 		row  *partition.Activity
 	}
 	var rows []pending
-	next, err = ac.state.Page(from, to, func(key, value []byte) (bool, error) {
+	next, err = rc.state.Page(from, to, func(key, value []byte) (bool, error) {
 		addr, id, err := partition.ParseActivityKey(key)
 		if err != nil {
 			return false, err
 		}
 		row, err := partition.DecodeActivity(value)
-		if err == nil && !ac.skipsHub(addr.Hub) {
+		if err == nil && !rc.skipsHub(addr.Hub) {
 			rows = append(rows, pending{addr, id, row})
 		}
 		return true, err
@@ -191,60 +214,60 @@ func (ac *activities) readPending(from, to []byte, visit func(partition.Address,
 const mostRecovered = 4096
 
 // recover dispatches a pending activity, unless it is in memory already.
-func (ac *activities) recover(addr partition.Address, id int32, row *partition.Activity) error {
+func (rc *activityRecovery) recover(addr partition.Address, id int32, row *partition.Activity) error {
 	ref := InstanceRef{addr.Hub, addr.ID}
-	if in := ac.instances.loaded[ref]; in != nil && in.attempts[id] != nil || ac.mayBeFound(addr.Hub, row) {
+	if in := rc.instances.loaded[ref]; in != nil && in.attempts[id] != nil || rc.mayBeFound(addr.Hub, row) {
 		return nil
 	}
 	if row.Retry.AwaitsRepair() && !row.Canceled {
-		return ac.recoverForLocal(ref, id, row)
+		return rc.activities.recoverForLocal(ref, id, row)
 	}
-	if err := ac.retractLost(ref, id, row); err != nil {
+	if err := rc.activities.retractLost(ref, id, row); err != nil {
 		return err
 	}
 	if row.Canceled {
-		return ac.recoverCanceled(ref, id)
+		return rc.activities.recoverCanceled(ref, id)
 	}
-	if done, err := ac.recoverLosses(addr, id, row); done {
+	if done, err := rc.activities.recoverLosses(addr, id, row); done {
 		return err
 	}
-	if row.NextAttempt.After(ac.now) || !row.Outside.IsZero() {
+	if row.NextAttempt.After(rc.now) || !row.Outside.IsZero() {
 		return nil // it waits for its retry timer, or for completion by its token
 	}
-	fails := !row.MayHaveBegun.IsZero() || isPast(row.StartBy, ac.now)
-	recovered := ac.nextPending != nil && !fails
+	fails := !row.MayHaveBegun.IsZero() || isPast(row.StartBy, rc.now)
+	recovered := rc.nextPending != nil && !fails
 	if recovered {
-		ac.serving.heldUntil = ac.surveyedAt + longestHold
+		rc.waiting.serving.heldUntil = rc.surveyedAt + longestHold
 	}
-	q := ac.queueOf(addr.Hub, row)
-	if !fails && (q.disk != nil || recovered && ac.waiting.inMemory+ac.recovering >= min(ac.cfg.Limits.Attempts, mostRecovered)) {
-		return ac.enqueueUnchecked(q, addr.ActivityKey(id), row)
+	q := rc.waiting.queueOf(addr.Hub, row)
+	if !fails && (q.disk != nil || recovered && rc.waiting.queues.inMemory+rc.recovering >= min(rc.cfg.Limits.Attempts, mostRecovered)) {
+		return rc.waiting.enqueueUnchecked(q, addr.ActivityKey(id), row)
 	}
-	in, err := ac.instances.load(ref)
+	in, err := rc.instances.load(ref)
 	if err != nil {
 		return err
 	}
 	if in.record == nil {
 		return withoutRecord(ref, id)
 	}
-	a := ac.newAttempt(in, id, row)
-	a.ticket = ac.ticketFor(row)
+	a := rc.activities.newAttempt(in, id, row)
+	a.ticket = rc.waiting.ticketFor(row)
 	a.recovered = recovered
-	if err = ac.begin(a); recovered {
-		ac.countUntilCommitted(&ac.recovering)
+	if err = rc.begin(a); recovered {
+		rc.countUntilCommitted(&rc.recovering)
 	}
 	return err
 }
 
 // countUntilCommitted counts an attempt until the commit at which it is dispatched.
-func (ac *activities) countUntilCommitted(count *int) {
+func (rc *activityRecovery) countUntilCommitted(count *int) {
 	*count++
-	ac.whenCommitted(func() { *count-- })
+	rc.whenCommitted(func() { *count-- })
 }
 
 // begin dispatches an activity that was only in the state and that no node runs, or fails it.
-func (ac *activities) begin(a *attempt) error {
-	if err := ac.retract(a); err != nil {
+func (rc *activityRecovery) begin(a *attempt) error {
+	if err := rc.activities.retract(a); err != nil {
 		return err
 	}
 	if !a.hasIntent() && a.instance.record.IsStopped() {
@@ -253,21 +276,21 @@ func (ac *activities) begin(a *attempt) error {
 	a.instance.attach(a)
 	switch {
 	case a.hasIntent():
-		return ac.fail(a, outcomeUnknown(a, false))
-	case isPast(a.row.StartBy, ac.now):
-		return ac.fail(a, startTimeout(a))
-	case !atMostOnce(a.row) && !ac.isFirstDispatch(a.row):
-		ac.dispatchAgain(a)
+		return rc.activities.fail(a, outcomeUnknown(a, false))
+	case isPast(a.row.StartBy, rc.now):
+		return rc.activities.fail(a, startTimeout(a))
+	case !atMostOnce(a.row) && !rc.isFirstDispatch(a.row):
+		rc.activities.dispatchAgain(a)
 	default:
-		ac.dispatchWhenCommitted(a)
+		rc.activities.dispatchWhenCommitted(a)
 	}
 	return nil
 }
 
 // isFirstDispatch reports whether no earlier leader can have dispatched the present attempt:
 // the activity was scheduled in this leadership, or the attempt before failed in it, or its row says so.
-func (ac *activities) isFirstDispatch(row *partition.Activity) bool {
-	return isFirstDispatch(row, ac.clock.ContinuedFrom(), ac.epoch)
+func (rc *activityRecovery) isFirstDispatch(row *partition.Activity) bool {
+	return isFirstDispatch(row, rc.clock.ContinuedFrom(), rc.epoch)
 }
 
 func isFirstDispatch(row *partition.Activity, continuedFrom time.Time, epoch uint64) bool {

@@ -22,7 +22,7 @@ func (a *attempt) hasIntent() bool { return !a.row.MayHaveBegun.IsZero() || a.ro
 // recordIntent records that an attempt is about to begin, at a level of suspicion. The attempt is dispatched
 // when that is committed. It returns false and records nothing if no node would take the attempt now.
 func (ac *activities) recordIntent(a *attempt, level int) bool {
-	q, l := ac.queueOf(a.id.Hub, a.row), &a.row.Losses
+	q, l := ac.waiting.queueOf(a.id.Hub, a.row), &a.row.Losses
 	if ac.handsOver() {
 		return false
 	}
@@ -70,7 +70,7 @@ func (ids refusedAttempts) handle(l *loop) error {
 		if a == nil {
 			continue
 		}
-		l.activities.returnPermit(a)
+		l.activities.permits.returnPermit(a)
 		l.activities.setState(a, attemptCommitting)
 		if a.hasIntent() {
 			l.activities.withdrawIntent(a)

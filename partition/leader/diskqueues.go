@@ -65,7 +65,7 @@ type diskAttempt struct {
 	rank     rank
 	ticket   ticket
 	turn     ticket // of its fairness key; see [attempt.claim]
-	// unchecked is set if it has come straight from the state, and [activities.begin] has not seen it.
+	// unchecked is set if it has come straight from the state, and [activityRecovery.begin] has not seen it.
 	unchecked bool
 }
 

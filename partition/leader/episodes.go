@@ -215,7 +215,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
-		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
+		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.notes.unnoted.remove(localAttemptOf(in)),
 		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 		Asked: &j.asked, LostEnd: &j.lostEnd, Early: early, Sent: sent,
 	}
@@ -401,7 +401,7 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 		in.messages = append(j.messages, in.messages...)
 		ep.cfg.Executor.Forget(j.request.Key)
 		if j.stillUntried() {
-			if err := ep.activities.planUntried(in, slotWait); err != nil {
+			if err := ep.activities.notes.planUntried(in, slotWait); err != nil {
 				return err
 			}
 		}

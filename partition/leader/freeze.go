@@ -118,7 +118,7 @@ func (l *loop) freezeWaitsFor() (some []string) {
 		some = slices.Compact(some)
 		some = some[:min(len(some), maxFreezeWaits)]
 	}
-	if !l.activities.surveyed || len(l.activities.late.awaited) > 0 {
+	if !l.activities.recovery.surveyed || len(l.activities.recovery.late.awaited) > 0 {
 		note("the new leader of partition %d asks nodes and workers what they run", l.cfg.Partition)
 	}
 	for _, in := range l.instances.loaded {

@@ -124,7 +124,7 @@ func (traces foundFunctions) handle(l *loop) error {
 		if err != nil {
 			return err
 		}
-		switch quiet := !runs && !l.activities.surveys(g.Address.Hub) && !l.holdsAttempts(); {
+		switch quiet := !runs && !l.activities.recovery.surveys(g.Address.Hub) && !l.holdsAttempts(); {
 		case armed == nil || !g.Due.After(l.now): // then it may have fired already
 		case quiet && g.quiet && !l.logBusy():
 			if err := l.timers.fireEarly(g.Timer); err != nil {

@@ -30,7 +30,7 @@ func (h *heartbeats) handle(l *loop) error {
 	wrote := false
 	for _, beat := range h.all {
 		id := beat.Attempt
-		if id.Fence.Epoch > l.epoch || id.Fence.Epoch < l.epoch && l.activities.surveys(id.Hub) && l.activities.runningAttempt(id) == nil {
+		if id.Fence.Epoch > l.epoch || id.Fence.Epoch < l.epoch && l.activities.recovery.surveys(id.Hub) && l.activities.runningAttempt(id) == nil {
 			continue // it belongs to a newer leader, or the survey may find it; it beats again
 		}
 		l.readers.attempts.noteSign(id, l.now)

@@ -11,24 +11,24 @@ import (
 // back-off ends, are only in the state. Attempts that run go on.
 
 // hold forgets the attempts of an instance that wait for a node, because it is suspended.
-func (ac *activities) hold(in *loadedInstance) {
+func (rc *activityRecovery) hold(in *loadedInstance) {
 	for _, a := range in.attempts {
 		if a.state == attemptQueued {
-			ac.detach(a)
+			rc.activities.detach(a)
 		}
 	}
 }
 
 // release begins the attempts that have waited until the instance was resumed. They get the full time again
 // to find a node.
-func (ac *activities) release(in *loadedInstance) error {
+func (rc *activityRecovery) release(in *loadedInstance) error {
 	if in.record.Activities == 0 {
 		return nil
 	}
 	if in.record.Limited > 0 {
 		limited := make(map[int32]*partition.Activity)
-		err := partition.ReadActivities(&ac.state, in.addr, func(id int32, row *partition.Activity) bool {
-			backsOff := row.NextAttempt.After(ac.now) // then its time to find a node begins after that
+		err := partition.ReadActivities(&rc.state, in.addr, func(id int32, row *partition.Activity) bool {
+			backsOff := row.NextAttempt.After(rc.now) // then its time to find a node begins after that
 			if in.attempts[id] == nil && !row.StartBy.IsZero() && !backsOff {
 				limited[id] = row
 			}
@@ -38,17 +38,17 @@ func (ac *activities) release(in *loadedInstance) error {
 			return err
 		}
 		for _, id := range slices.Sorted(maps.Keys(limited)) {
-			ac.timers.addAll(partition.RecordRequeued(&ac.state, in.addr, id, limited[id], ac.now))
+			rc.timers.addAll(partition.RecordRequeued(&rc.state, in.addr, id, limited[id], rc.now))
 		}
 	}
-	ac.readAgain(in)
+	rc.readAgain(in)
 	return nil
 }
 
 // readAgain plans to recover those activities of an instance that are only in the state.
-func (ac *activities) readAgain(in *loadedInstance) {
-	if ac.surveyed { // otherwise they are found after the survey
+func (rc *activityRecovery) readAgain(in *loadedInstance) {
+	if rc.surveyed { // otherwise they are found after the survey
 		from, to := partition.ActivityRange(in.addr)
-		ac.released = append(ac.released, [2][]byte{from, to})
+		rc.released = append(rc.released, [2][]byte{from, to})
 	}
 }

@@ -51,12 +51,12 @@ func (c intentCheck) fail() { c <- false }
 
 func (c intentCheck) handle(l *loop) error {
 	all := l.activities.handsOver() && !l.holdsAttempts() && !l.paused
-	open := all && l.activities.unnoted.bytes > 0
+	open := all && l.activities.notes.unnoted.bytes > 0
 	for _, in := range l.instances.loaded {
 		open = open || all && in.runsLocal()
 		for _, a := range in.attempts {
 			open = open || a.recordingIntent || a.state == attemptRunning && (all || a.hasIntent()) && l.cfg.Dispatcher.Node(a.id) == "" ||
-				all && a.state == attemptCommitting && l.activities.needsNote(a)
+				all && a.state == attemptCommitting && l.activities.notes.needsNote(a)
 		}
 	}
 	l.whenCommitted(func() { c <- open }) // also an intent that was withdrawn

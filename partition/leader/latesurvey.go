@@ -54,7 +54,7 @@ type lateResult struct {
 func (lateResult) fail() {}
 
 func (r lateResult) handle(l *loop) error {
-	late := &l.activities.late
+	late := &l.activities.recovery.late
 	for _, hub := range late.awaited {
 		if !slices.Contains(r.awaited, hub) {
 			late.settled = append(late.settled, hub)
@@ -66,35 +66,35 @@ func (r lateResult) handle(l *loop) error {
 }
 
 // surveys reports whether the survey may still find attempts of a task hub.
-func (ac *activities) surveys(hub history.TaskHub) bool {
-	return !ac.surveyed || slices.Contains(ac.late.awaited, hub)
+func (rc *activityRecovery) surveys(hub history.TaskHub) bool {
+	return !rc.surveyed || slices.Contains(rc.late.awaited, hub)
 }
 
 // mayBeFound reports whether the survey may still find that a node runs an activity which is only in the state.
-func (ac *activities) mayBeFound(hub history.TaskHub, row *partition.Activity) bool {
-	return !ac.surveyed || ac.surveys(hub) && !ac.isFirstDispatch(row)
+func (rc *activityRecovery) mayBeFound(hub history.TaskHub, row *partition.Activity) bool {
+	return !rc.surveyed || rc.surveys(hub) && !rc.isFirstDispatch(row)
 }
 
 // adoptByResult adopts an attempt whose result has come before the late survey has reported it.
-func (ac *activities) adoptByResult(in *loadedInstance, id AttemptID) error {
-	if !slices.Contains(ac.late.awaited, id.Hub) || id.Fence.Epoch >= ac.epoch || in.attempts[id.TaskID] != nil || ac.lostBeforeSurvey[id] {
+func (rc *activityRecovery) adoptByResult(in *loadedInstance, id AttemptID) error {
+	if !slices.Contains(rc.late.awaited, id.Hub) || id.Fence.Epoch >= rc.epoch || in.attempts[id.TaskID] != nil || rc.lostBeforeSurvey[id] {
 		return nil
 	}
-	ac.lostBeforeSurvey[id] = true // a later report must not adopt it again
-	return ac.adopt(id)
+	rc.lostBeforeSurvey[id] = true // a later report must not adopt it again
+	return rc.adopt(id)
 }
 
 // readSettled begins to read the pending activities of the task hubs that are not awaited any more, if it may.
-func (ac *activities) readSettled() {
-	if late := &ac.late; ac.nextPending == nil && len(late.settled) > 0 {
-		late.reading, late.settled, ac.surveyedAt = late.settled, nil, ac.uptime
-		ac.nextPending, _ = partition.TableRange(ac.cfg.Partition, partition.TableActivities)
+func (rc *activityRecovery) readSettled() {
+	if late := &rc.late; rc.nextPending == nil && len(late.settled) > 0 {
+		late.reading, late.settled, rc.surveyedAt = late.settled, nil, rc.uptime
+		rc.nextPending, _ = partition.TableRange(rc.cfg.Partition, partition.TableActivities)
 	}
 }
 
 // skipsHub reports whether the present reading of all pending activities is only for other task hubs.
-func (ac *activities) skipsHub(hub history.TaskHub) bool {
-	return ac.nextPending != nil && ac.late.reading != nil && !slices.Contains(ac.late.reading, hub)
+func (rc *activityRecovery) skipsHub(hub history.TaskHub) bool {
+	return rc.nextPending != nil && rc.late.reading != nil && !slices.Contains(rc.late.reading, hub)
 }
 
 // awaitedHubs tells readers which activities wait for the late survey.
@@ -106,7 +106,7 @@ type awaitedHubs struct {
 
 var awaitedReason = reason.WorkerGrace.Text()
 
-// delays is [activities.mayBeFound] for readers. h may be nil.
+// delays is [activityRecovery.mayBeFound] for readers. h may be nil.
 func (h *awaitedHubs) delays(hub history.TaskHub, row *partition.Activity) bool {
 	return h != nil && slices.Contains(h.hubs, hub) && !isFirstDispatch(row, h.continuedFrom, h.epoch)
 }

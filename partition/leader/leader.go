@@ -64,7 +64,7 @@ func (l *Leader) end() {
 		input.fail()
 	}
 	l.loop.failWaiting()
-	l.loop.activities.end()
+	l.loop.activities.waiting.end()
 	l.callbacks.failAll()
 	l.loop.readers.state.end()
 	l.loop.cfg.Executor.ForgetEpoch(l.loop.cfg.Partition, l.loop.epoch)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // loop is the leader's loop with everything that it has in memory. The parts share [base], and
@@ -90,9 +89,9 @@ func newLoop(cfg Config) *loop {
 	l.trials = trials{base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, stuck: make(map[string]stuckTrials)}
 	l.activities = activities{
 		base: b, instances: &l.instances, timers: &l.timers, tracer: &l.tracer, readers: &l.readers,
-		waiting: waitingQueues{disk: diskQueues{rows: state.Scratch{Find: cfg.Scratch}}}, lostBeforeSurvey: make(map[AttemptID]bool),
 	}
-	b.state.activityDeleted = l.activities.activityDeleted
+	l.activities.connectParts()
+	b.state.activityDeleted = l.activities.waiting.activityDeleted
 	l.timers = timers{base: b, instances: &l.instances, entities: &l.entities, activities: &l.activities, limit: cfg.Limits.Timers}
 	l.lanes = lanes{base: b, instances: &l.instances, delivery: &l.delivery}
 	l.delivery = delivery{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, lanes: &l.lanes, answers: &l.answers, failedSignals: &l.failedSignals}
@@ -325,11 +324,11 @@ func (l *loop) handleFlags() error {
 		l.hubDeletion.settingsChanged()
 	}
 	if bindings {
-		l.activities.bindingsChanged()
+		l.activities.waiting.bindingsChanged()
 	}
 	if capacity || bindings {
 		l.activities.suspectsMayBegin()
-		if err := l.activities.roomFreed(); err != nil {
+		if err := l.activities.waiting.roomFreed(); err != nil {
 			return err
 		}
 	}
@@ -355,7 +354,7 @@ func (l *loop) publishStats() {
 	s.WaitingForMemory, s.ParkedForMemory = len(l.memoryLines.light)+len(l.memoryLines.heavy), l.memoryLines.parked
 	s.Episodes = l.episodes.running
 	s.Attempts = l.activities.running
-	s.QueuedAttempts = l.activities.waiting.queued()
+	s.QueuedAttempts = l.activities.waiting.queues.queued()
 	s.RetentionLag = max(l.retention.lag(), l.expiry.lagSince(l.expiry.behind))
 	s.Timers = len(l.timers.heap)
 	s.Counted, s.Counts = len(l.state.Counts.Left) == 0, l.state.Counts.Counts

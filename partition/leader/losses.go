@@ -71,7 +71,7 @@ func (ac *activities) wallTime(t time.Time) time.Time { return ac.cfg.Clock().Ad
 // mayBeLostUnseen reports whether an attempt without an intent may have been lost in a death before this leadership.
 // It may as well have waited, so that raises it no higher than [suspicion.Watched].
 func (ac *activities) mayBeLostUnseen(work history.Work, row *partition.Activity) bool {
-	return ac.surveyed && !ac.isFirstDispatch(row) && !ac.crashBefore().IsZero() && ac.cfg.Warden.MayCrashNode(work)
+	return ac.recovery.surveyed && !ac.recovery.isFirstDispatch(row) && !ac.crashBefore().IsZero() && ac.cfg.Warden.MayCrashNode(work)
 }
 
 // recoverLosses looks at a pending activity that is only in the state, and that no node runs. It counts the loss
@@ -89,7 +89,7 @@ func (ac *activities) recoverLosses(addr partition.Address, taskID int32, row *p
 		}
 		l.EndRun()
 		partition.RecordLosses(&ac.state, addr, taskID, row)
-	case ac.nextPending == nil || row.NextAttempt.After(ac.now) || !row.Outside.IsZero(), atMostOnce(row) && row.MayHaveBegun.IsZero():
+	case ac.recovery.nextPending == nil || row.NextAttempt.After(ac.now) || !row.Outside.IsZero(), atMostOnce(row) && row.MayHaveBegun.IsZero():
 	case len(s.reported) < maxReportedNames && !slices.Contains(s.reported, work) && ac.mayBeLostUnseen(work, row):
 		s.reported = append(s.reported, work)
 		ac.cfg.Warden.Lost(suspectOf(id, row, suspicion.Watched))
@@ -107,7 +107,7 @@ func (ac *activities) recoverLosses(addr partition.Address, taskID int32, row *p
 	if in.record == nil {
 		return true, withoutRecord(in.ref, taskID)
 	}
-	return true, ac.begin(ac.newAttempt(in, taskID, row))
+	return true, ac.recovery.begin(ac.newAttempt(in, taskID, row))
 }
 
 // endLostRun notes that a running attempt is lost. ran is as in [activities.replace]. It

@@ -13,6 +13,17 @@ import (
 // while gets a note in its row, [partition.Activity].Waits, and begins only when the removal of the note is committed.
 // Before a planned end of the leadership, all attempts that wait get the note.
 
+// waitNotes writes the notes that say that an attempt has not begun, and removes them before it begins.
+type waitNotes struct {
+	*base
+	activities *activities
+	instances  *instances
+	waiting    *waitingAttempts
+	recovery   *activityRecovery
+
+	unnoted unnoted
+}
+
 // The kinds of waits, and after how long an attempt gets its note.
 const (
 	longWait  = iota // for a limiter or a deployment, or in a suspended instance
@@ -84,116 +95,116 @@ func hasNote(row *partition.Activity, epoch uint64) bool {
 }
 
 // needsNote reports whether the next leader would wrongly assume that an attempt may have acted.
-func (ac *activities) needsNote(a *attempt) bool {
-	return !hasNote(a.row, ac.epoch) && !atMostOnce(a.row) && !a.row.MayHaveActed && !a.hasIntent() && ac.isUnsent(a)
+func (wn *waitNotes) needsNote(a *attempt) bool {
+	return !hasNote(a.row, wn.epoch) && !atMostOnce(a.row) && !a.row.MayHaveActed && !a.hasIntent() && wn.isUnsent(a)
 }
 
 // planNote is called when an attempt begins to wait.
-func (ac *activities) planNote(a *attempt, kind int) {
-	if ac.needsNote(a) {
-		ac.unnoted.add(taskRef{a.instance.ref, a.id.TaskID}, kind, ac.uptime)
+func (wn *waitNotes) planNote(a *attempt, kind int) {
+	if wn.needsNote(a) {
+		wn.unnoted.add(taskRef{a.instance.ref, a.id.TaskID}, kind, wn.uptime)
 	}
 }
 
 // kindOfWait returns the kind for an attempt that joins a queue.
-func (ac *activities) kindOfWait(q *activityQueue, a *attempt) int {
+func (wn *waitNotes) kindOfWait(q *activityQueue, a *attempt) int {
 	switch {
-	case a.refused && a.row.WaitedIn == ac.epoch:
+	case a.refused && a.row.WaitedIn == wn.epoch:
 		return frontWait
-	case q.key.limiter != "" || q.asleep || ac.nobodyRuns(q):
+	case q.key.limiter != "" || q.asleep || wn.waiting.nobodyRuns(q):
 		return longWait
 	}
 	return slotWait
 }
 
 // noteBackOff is called before the row of a failed attempt is written. The next attempt may begin at next.
-func (ac *activities) noteBackOff(a *attempt, next time.Time) {
+func (wn *waitNotes) noteBackOff(a *attempt, next time.Time) {
 	if !atMostOnce(a.row) && !a.row.MayHaveActed {
-		a.row.WaitedIn, a.row.Waits = ac.epoch, next.Sub(ac.now) >= noteAfter[longWait] || ac.handsOver()
+		a.row.WaitedIn, a.row.Waits = wn.epoch, next.Sub(wn.now) >= noteAfter[longWait] || wn.activities.handsOver()
 	}
 }
 
-func (ac *activities) notesDue() time.Duration {
-	if u := &ac.unnoted; u.bytes == 0 || u.bytes <= maxUnnotedBytes && !ac.handsOver() {
+func (wn *waitNotes) notesDue() time.Duration {
+	if u := &wn.unnoted; u.bytes == 0 || u.bytes <= maxUnnotedBytes && !wn.activities.handsOver() {
 		return u.first().due
 	}
 	return atOnce
 }
 
 // writeNotes writes a page of the notes that are due.
-func (ac *activities) writeNotes() error {
-	for n := 0; n < rowsPerPage && ac.notesDue() <= ac.uptime && !ac.logBusy(); n++ {
-		t := ac.unnoted.first().taskRef
-		ac.unnoted.remove(t)
-		if err := ac.writeNote(t); err != nil {
+func (wn *waitNotes) writeNotes() error {
+	for n := 0; n < rowsPerPage && wn.notesDue() <= wn.uptime && !wn.logBusy(); n++ {
+		t := wn.unnoted.first().taskRef
+		wn.unnoted.remove(t)
+		if err := wn.writeNote(t); err != nil {
 			return err
 		}
-		if err := ac.proposeIfFull(); err != nil {
+		if err := wn.proposeIfFull(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (ac *activities) writeNote(t taskRef) error {
+func (wn *waitNotes) writeNote(t taskRef) error {
 	if t.task == history.NoID {
-		return ac.noteUntried(t.InstanceRef)
+		return wn.noteUntried(t.InstanceRef)
 	}
-	addr := partition.NewAddress(ac.cfg.Partition, t.Hub, t.ID)
-	value, err := ac.state.Get(addr.ActivityKey(t.task))
+	addr := partition.NewAddress(wn.cfg.Partition, t.Hub, t.ID)
+	value, err := wn.state.Get(addr.ActivityKey(t.task))
 	if err != nil || value == nil {
 		return err
 	}
 	a := &attempt{}
-	if in := ac.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
+	if in := wn.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
 		a = in.attempts[t.task]
 	} else if a.row, err = partition.DecodeActivity(value); err != nil {
 		return err
 	}
-	if ac.needsNote(a) {
-		partition.RecordWaits(&ac.state, addr, t.task, a.row, ac.epoch, true)
+	if wn.needsNote(a) {
+		partition.RecordWaits(&wn.state, addr, t.task, a.row, wn.epoch, true)
 	}
 	return nil
 }
 
 // removeNote removes the note of an attempt, if it has one. The attempt must not begin before that is committed.
-func (ac *activities) removeNote(a *attempt) {
-	if hasNote(a.row, ac.epoch) {
-		partition.RecordWaits(&ac.state, a.instance.addr, a.id.TaskID, a.row, ac.epoch, false)
-		ac.serving.notesRemoved = true
+func (wn *waitNotes) removeNote(a *attempt) {
+	if hasNote(a.row, wn.epoch) {
+		partition.RecordWaits(&wn.state, a.instance.addr, a.id.TaskID, a.row, wn.epoch, false)
+		wn.waiting.serving.notesRemoved = true
 	}
 }
 
 // dispatchNoted is like [activities.recordIntent] for an attempt with a note.
-func (ac *activities) dispatchNoted(a *attempt) bool {
-	q := ac.queueOf(a.id.Hub, a.row)
-	if !ac.hasRoom(q.work, q.options, q.recordingIntent+1) {
+func (wn *waitNotes) dispatchNoted(a *attempt) bool {
+	q := wn.waiting.queueOf(a.id.Hub, a.row)
+	if !wn.activities.hasRoom(q.work, q.options, q.recordingIntent+1) {
 		return false
 	}
-	ac.removeNote(a)
+	wn.removeNote(a)
 	q.recordingIntent++
 	a.recordingIntent, a.admitted = true, true
-	ac.setState(a, attemptCommitting)
-	ac.dispatchWhenCommitted(a)
+	wn.activities.setState(a, attemptCommitting)
+	wn.activities.dispatchWhenCommitted(a)
 	return true
 }
 
 // isUnsent reports whether it is certain that no node has got the present attempt.
-func (ac *activities) isUnsent(a *attempt) bool {
+func (wn *waitNotes) isUnsent(a *attempt) bool {
 	switch {
 	case a.state == attemptRunning || a.state == attemptFinished || !a.row.Outside.IsZero() || a.hasIntent() && !a.recordingIntent:
 		return false
 	case atMostOnce(a.row):
 		return true
 	}
-	return ac.isFirstDispatch(a.row)
+	return wn.recovery.isFirstDispatch(a.row)
 }
 
 // neverBegan reports whether an activity deserves the mark [history.FailureNotBegun] if it ends now. One with
 // the TaskKey of another execution may have run before a rewind.
-func (ac *activities) neverBegan(a *attempt) bool {
+func (wn *waitNotes) neverBegan(a *attempt) bool {
 	newKey := a.row.TaskKey == "" || a.row.TaskKey == history.TaskKey(a.id.Execution, a.id.TaskID)
-	return ac.isUnsent(a) && !a.row.MayHaveActed && newKey && ac.knowsAllOf(a.instance)
+	return wn.isUnsent(a) && !a.row.MayHaveActed && newKey && wn.knowsAllOf(a.instance)
 }
 
 // knowsAllOf reports whether the leader may say that a step of an instance never began. After a backup, the old
@@ -203,7 +214,7 @@ func (b *base) knowsAllOf(in *loadedInstance) bool {
 }
 
 // notBegunIn returns [partition.Turn].NotBegun.
-func (ac *activities) notBegunIn(in *loadedInstance, t partition.Turn) (tasks map[int32]bool, err error) {
+func (wn *waitNotes) notBegunIn(in *loadedInstance, t partition.Turn) (tasks map[int32]bool, err error) {
 	for _, e := range t.Episode.Decided {
 		timer, ok := e.Body.(*history.TimerCreated)
 		if !ok || timer.Step == nil || timer.Step.Local || timer.Step.Child != "" {
@@ -213,15 +224,15 @@ func (ac *activities) notBegunIn(in *loadedInstance, t partition.Turn) (tasks ma
 			tasks = failedUnbegun(t.Messages, t.Waiting)
 		}
 		task := timer.Step.TaskID
-		a, err := ac.pending(in, task)
+		a, err := wn.activities.pending(in, task)
 		switch {
 		case err != nil:
 			return nil, err
 		case tasks[task]:
 		case a != nil:
-			tasks[task] = ac.neverBegan(a)
+			tasks[task] = wn.neverBegan(a)
 		case task > in.record.LastID: // this turn schedules it, too
-			tasks[task] = !in.record.MayRepeat() && ac.knowsAllOf(in)
+			tasks[task] = !in.record.MayRepeat() && wn.knowsAllOf(in)
 		}
 	}
 	return tasks, nil

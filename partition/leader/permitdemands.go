@@ -29,17 +29,17 @@ type listedAttempt struct {
 }
 
 // addDemands adds the first attempts of a permit queue.
-func (ac *activities) addDemands(g *permitQueue, call *PermitCall) error {
+func (pm *permitWaits) addDemands(g *permitQueue, call *PermitCall) error {
 	var lines []demandLine
 	for _, q := range slices.Clone(g.queues) {
-		first, err := ac.firstLines(g, q)
+		first, err := pm.firstLines(g, q)
 		if err != nil {
 			return err
 		}
 		lines = mergeLines(lines, first)
 		if call.Waiting += int64(q.memory.length); q.disk != nil {
 			n := int64(len(first))
-			if c := ac.waiting.disk.counts[q.disk.id]; c != nil {
+			if c := pm.waiting.queues.disk.counts[q.disk.id]; c != nil {
 				n = max(n, c.n)
 			}
 			call.Waiting += n
@@ -94,8 +94,8 @@ func mergeLines(lines, others []demandLine) []demandLine {
 
 // firstLines returns the first attempts of a queue, and no more than nodes have room for. A queue without any room goes on
 // standby, or leaves the permit queue.
-func (ac *activities) firstLines(g *permitQueue, q *activityQueue) (lines []demandLine, err error) {
-	ranks, err := ac.firstRanks(q)
+func (pm *permitWaits) firstLines(g *permitQueue, q *activityQueue) (lines []demandLine, err error) {
+	ranks, err := pm.firstRanks(q)
 	if err != nil {
 		return nil, err
 	}
@@ -104,12 +104,12 @@ func (ac *activities) firstLines(g *permitQueue, q *activityQueue) (lines []dema
 	}
 	most := min(len(ranks)*max(g.depth, minDemandDepth, int(min(g.rates.Burst, MaxPermitCosts))), MaxPermitCosts)
 	room := most
-	for room > 0 && !ac.hasRoom(q.work, q.options, room) {
+	for room > 0 && !pm.activities.hasRoom(q.work, q.options, room) {
 		room /= 2
 	}
 	if room > 0 {
-		ac.awaitPermit(q)
-	} else if err := ac.awaitSlot(q); err != nil || !q.onStandby() {
+		pm.awaitPermit(q)
+	} else if err := pm.awaitSlot(q); err != nil || !q.onStandby() {
 		return nil, err
 	} else {
 		room = most
@@ -119,7 +119,7 @@ func (ac *activities) firstLines(g *permitQueue, q *activityQueue) (lines []dema
 		line := demandLine{rank: r, standbySince: q.standbySince}
 		if q.disk == nil {
 			g.listFromMemory(q.memory.byRank[r], &line, room/len(ranks))
-		} else if err := ac.listFromDisk(g, q.disk.id, &line, room/len(ranks)); err != nil {
+		} else if err := pm.listFromDisk(g, q.disk.id, &line, room/len(ranks)); err != nil {
 			return nil, err
 		}
 		lines = append(lines, line)
@@ -128,12 +128,12 @@ func (ac *activities) firstLines(g *permitQueue, q *activityQueue) (lines []dema
 }
 
 // firstRanks returns the ranks of a queue whose turns come first. Each has an attempt.
-func (ac *activities) firstRanks(q *activityQueue) (ranks []rank, err error) {
+func (pm *permitWaits) firstRanks(q *activityQueue) (ranks []rank, err error) {
 	if q.disk != nil {
-		if err := ac.reorder(q); err != nil || q.disk == nil { // activities may have been deleted
+		if err := pm.waiting.reorder(q); err != nil || q.disk == nil { // activities may have been deleted
 			return nil, err
 		}
-		err = ac.waiting.disk.rows.Scan(q.disk.turns[0].row, queueEnd(turnRow, q.disk.id), func(key, value []byte) bool {
+		err = pm.waiting.queues.disk.rows.Scan(q.disk.turns[0].row, queueEnd(turnRow, q.disk.id), func(key, value []byte) bool {
 			ranks = append(ranks, rank{priorityOf(key), string(value)})
 			return len(ranks) < MaxPermitDemands
 		})
@@ -142,7 +142,7 @@ func (ac *activities) firstRanks(q *activityQueue) (ranks []rank, err error) {
 	var taken []*keyQueue
 	for keys := &q.memory.keys; len(*keys) > 0 && len(taken) < MaxPermitDemands; {
 		if k := (*keys)[0]; k.waiting[0].state != attemptQueued {
-			ac.dropFirst(q, k)
+			pm.dropFirst(q, k)
 		} else {
 			taken, ranks = append(taken, q.memory.takeFirstKey()), append(ranks, k.rank)
 		}
@@ -152,9 +152,9 @@ func (ac *activities) firstRanks(q *activityQueue) (ranks []rank, err error) {
 }
 
 // dropFirst removes the first attempt of a rank in memory, because it is no longer needed.
-func (ac *activities) dropFirst(q *activityQueue, k *keyQueue) {
+func (pm *permitWaits) dropFirst(q *activityQueue, k *keyQueue) {
 	q.memory.pop(k, ticket{})
-	ac.waiting.inMemory--
+	pm.waiting.queues.inMemory--
 }
 
 func (g *permitQueue) listFromMemory(k *keyQueue, line *demandLine, most int) {
@@ -171,8 +171,8 @@ func (g *permitQueue) listFromMemory(k *keyQueue, line *demandLine, most int) {
 	}
 }
 
-func (ac *activities) listFromDisk(g *permitQueue, id queueID, line *demandLine, most int) error {
-	disk := &ac.waiting.disk
+func (pm *permitWaits) listFromDisk(g *permitQueue, id queueID, line *demandLine, most int) error {
+	disk := &pm.waiting.queues.disk
 	k, _, err := disk.readKey(id, line.rank)
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (ac *activities) listFromDisk(g *permitQueue, id queueID, line *demandLine,
 		return err
 	}
 	for i, activity := range activities {
-		_, _, row, err := ac.readWaiting(activity)
+		_, _, row, err := pm.waiting.readWaiting(activity)
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func permitLife(r history.Rates) time.Duration {
 }
 
 // keepPermits takes the permits of an answer.
-func (ac *activities) keepPermits(g *permitQueue, a *permitCallResult) {
+func (pm *permitWaits) keepPermits(g *permitQueue, a *permitCallResult) {
 	if a.Hold != nil {
 		g.dropPermits()
 	}
@@ -34,7 +34,7 @@ func (ac *activities) keepPermits(g *permitQueue, a *permitCallResult) {
 		return
 	}
 	life := permitLife(a.Rates)
-	g.wasLate = a.arrived+life <= ac.uptime
+	g.wasLate = a.arrived+life <= pm.uptime
 	most := 0
 	for _, p := range a.Permits {
 		most = max(most, len(p.Costs))
@@ -43,7 +43,7 @@ func (ac *activities) keepPermits(g *permitQueue, a *permitCallResult) {
 			kept.expires = a.arrived + StandbyLife
 		}
 		for _, kept.cost = range p.Costs {
-			if a.Hold != nil || ac.uptime < g.reports.closedUntil || a.number < g.holdCall {
+			if a.Hold != nil || pm.uptime < g.reports.closedUntil || a.number < g.holdCall {
 				g.reports.settle(kept, time.Time{})
 			} else {
 				g.permits = append(g.permits, kept)
@@ -51,13 +51,13 @@ func (ac *activities) keepPermits(g *permitQueue, a *permitCallResult) {
 		}
 	}
 	g.depth = min(max(2*most, g.depth*3/4), MaxPermitCosts)
-	ac.serving.wanted = ac.serving.wanted || slices.ContainsFunc(g.queues, (*activityQueue).onStandby)
+	pm.waiting.serving.wanted = pm.waiting.serving.wanted || slices.ContainsFunc(g.queues, (*activityQueue).onStandby)
 }
 
 // expirePermits gives back the permits of a permit queue that are too old.
-func (ac *activities) expirePermits(g *permitQueue) {
+func (pm *permitWaits) expirePermits(g *permitQueue) {
 	g.permits = slices.DeleteFunc(g.permits, func(p grantedPermit) bool {
-		if p.expires > ac.uptime {
+		if p.expires > pm.uptime {
 			return false
 		}
 		g.reports.settle(p, time.Time{})
@@ -67,39 +67,39 @@ func (ac *activities) expirePermits(g *permitQueue) {
 }
 
 // usePermits dispatches an attempt for each permit of a permit queue that finds one with a slot. Queues on standby get theirs in a pass.
-func (ac *activities) usePermits(g *permitQueue) error {
-	ac.expirePermits(g)
+func (pm *permitWaits) usePermits(g *permitQueue) error {
+	pm.expirePermits(g)
 	var left []grantedPermit
 	committing := false
 	for _, p := range g.permits {
 		if !p.standby || !slices.ContainsFunc(g.queues, (*activityQueue).onStandby) {
-			if err := ac.usePermit(g, &p); err != nil {
+			if err := pm.usePermit(g, &p); err != nil {
 				return err
 			}
 		}
 		if p.user == nil {
 			left = append(left, p)
-		} else if ac.permitUsed(g, p) {
+		} else if pm.permitUsed(g, p) {
 			committing = true
 		}
 	}
 	if g.permits = left; committing {
-		ac.pauseUntilCommitted(g)
+		pm.pauseUntilCommitted(g)
 	}
 	return nil
 }
 
 // permitUsed tells the owner what it does not know yet about a permit that an attempt has taken. It reports whether the attempt
 // waits for a commit.
-func (ac *activities) permitUsed(g *permitQueue, p grantedPermit) (committing bool) {
+func (pm *permitWaits) permitUsed(g *permitQueue, p grantedPermit) (committing bool) {
 	g.noteDeclared(p.user.row) // the permit may have been asked for another attempt
 	if p.standby {
-		g.reports.settle(p, p.usedAt(ac.uptime))
+		g.reports.settle(p, p.usedAt(pm.uptime))
 		if !g.waits && g.failures == 0 && !g.hasStandbyPermits() {
 			g.nextAt = 0
 		}
 	}
-	g.reports.correct(p.usedAt(ac.uptime), limiterUseOf(p.user.row).Cost-p.cost)
+	g.reports.correct(p.usedAt(pm.uptime), limiterUseOf(p.user.row).Cost-p.cost)
 	return p.user.state == attemptCommitting
 }
 
@@ -111,27 +111,27 @@ func (p *grantedPermit) usedAt(uptime time.Duration) time.Time {
 	return p.granted.Add(max(StandbyLife-(p.expires-uptime), 0))
 }
 
-func (ac *activities) pauseUntilCommitted(g *permitQueue) {
+func (pm *permitWaits) pauseUntilCommitted(g *permitQueue) {
 	g.committing++
-	ac.whenCommitted(func() {
+	pm.whenCommitted(func() {
 		g.committing--
-		ac.planPermitQueue(g)
+		pm.planPermitQueue(g)
 	})
 }
 
 // usePermit gives a permit to the oldest attempt of its rank for which a node has room.
-func (ac *activities) usePermit(g *permitQueue, p *grantedPermit) error {
+func (pm *permitWaits) usePermit(g *permitQueue, p *grantedPermit) error {
 	for p.user == nil {
-		q, err := ac.oldestOfRank(g, p.rank)
+		q, err := pm.oldestOfRank(g, p.rank)
 		if q == nil {
 			return err
 		}
 		served := false
-		if admitted := ac.serving.admitted; q.disk == nil && admitted == 0 || ac.hasRoom(q.work, q.options, admitted+1) {
-			served, err = ac.serveWithPermit(q, p.rank, p)
+		if admitted := pm.waiting.serving.admitted; q.disk == nil && admitted == 0 || pm.activities.hasRoom(q.work, q.options, admitted+1) {
+			served, err = pm.serveWithPermit(q, p.rank, p)
 		}
 		if err == nil && q.permitQueue != nil && (!served || q.empty()) {
-			err = ac.awaitSlot(q)
+			err = pm.awaitSlot(q)
 		}
 		if err != nil {
 			return err
@@ -141,28 +141,28 @@ func (ac *activities) usePermit(g *permitQueue, p *grantedPermit) error {
 }
 
 // serveWithPermit serves the oldest attempt of a rank. If that is no longer needed, the permit gets no user.
-func (ac *activities) serveWithPermit(q *activityQueue, r rank, p *grantedPermit) (served bool, err error) {
+func (pm *permitWaits) serveWithPermit(q *activityQueue, r rank, p *grantedPermit) (served bool, err error) {
 	if q.disk == nil {
-		served = ac.serveFromMemory(q, q.memory.byRank[r], p)
+		served = pm.waiting.serveFromMemory(q, q.memory.byRank[r], p)
 	} else {
-		served, err = ac.serveFromDisk(q, r, p)
+		served, err = pm.waiting.serveFromDisk(q, r, p)
 	}
 	if err != nil || !served {
 		return false, err
 	}
-	ac.serving.served++
-	q.served = ac.serving.served
-	return true, ac.reorder(q)
+	pm.waiting.serving.served++
+	q.served = pm.waiting.serving.served
+	return true, pm.waiting.reorder(q)
 }
 
 // oldestOfRank returns the queue of a permit queue that has the oldest attempt of a rank, or nil. It leaves out those on standby.
-func (ac *activities) oldestOfRank(g *permitQueue, r rank) (oldest *activityQueue, err error) {
+func (pm *permitWaits) oldestOfRank(g *permitQueue, r rank) (oldest *activityQueue, err error) {
 	var first ticket
 	for _, q := range g.queues {
 		if q.onStandby() {
 			continue
 		}
-		t, err := ac.firstOfRank(q, r)
+		t, err := pm.firstOfRank(q, r)
 		if err != nil {
 			return nil, err
 		}
@@ -174,9 +174,9 @@ func (ac *activities) oldestOfRank(g *permitQueue, r rank) (oldest *activityQueu
 }
 
 // firstOfRank returns the ticket of a queue's oldest attempt of a rank. It is zero if there is none.
-func (ac *activities) firstOfRank(q *activityQueue, r rank) (ticket, error) {
+func (pm *permitWaits) firstOfRank(q *activityQueue, r rank) (ticket, error) {
 	if q.disk != nil {
-		k, _, err := ac.waiting.disk.readKey(q.disk.id, r)
+		k, _, err := pm.waiting.queues.disk.readKey(q.disk.id, r)
 		return k.first, err
 	}
 	if k := q.memory.byRank[r]; k != nil {
@@ -186,34 +186,34 @@ func (ac *activities) firstOfRank(q *activityQueue, r rank) (ticket, error) {
 }
 
 // tryWithPermit is [activities.tryDispatch] for an attempt whose turn it is. p is nil if it needs no permit.
-func (ac *activities) tryWithPermit(a *attempt, p *grantedPermit) bool {
+func (pm *permitWaits) tryWithPermit(a *attempt, p *grantedPermit) bool {
 	if p == nil {
-		return ac.tryDispatch(a)
+		return pm.activities.tryDispatch(a)
 	}
-	if ac.takePermit(a, p); ac.tryDispatch(a) || ac.keepSuspect(a) {
+	if pm.takePermit(a, p); pm.activities.tryDispatch(a) || pm.activities.keepSuspect(a) {
 		return true
 	}
 	a.permit, p.user = nil, nil
 	return false
 }
 
-// takePermit does nothing if p is nil. The attempt's copy is the permit as the owner counts it after [activities.permitUsed].
-func (ac *activities) takePermit(a *attempt, p *grantedPermit) {
+// takePermit does nothing if p is nil. The attempt's copy is the permit as the owner counts it after [permitWaits.permitUsed].
+func (pm *permitWaits) takePermit(a *attempt, p *grantedPermit) {
 	if p != nil {
 		use := limiterUseOf(a.row)
-		a.permit, p.user = &grantedPermit{cost: min(p.cost, use.Cost), granted: p.usedAt(ac.uptime), expires: ac.uptime + permitLife(use.Rates)}, a
+		a.permit, p.user = &grantedPermit{cost: min(p.cost, use.Cost), granted: p.usedAt(pm.uptime), expires: pm.uptime + permitLife(use.Rates)}, a
 	}
 }
 
 // renewPermit sends a suspect back to its queue if its permit has expired, and reports whether it has.
-func (ac *activities) renewPermit(a *attempt) bool {
-	if a.permit == nil || a.permit.expires > ac.uptime {
+func (pm *permitWaits) renewPermit(a *attempt) bool {
+	if a.permit == nil || a.permit.expires > pm.uptime {
 		return false
 	}
-	ac.returnPermit(a)
-	ac.setState(a, attemptCommitting)
+	pm.returnPermit(a)
+	pm.activities.setState(a, attemptCommitting)
 	a.refused = true
-	ac.dispatch(a)
+	pm.activities.dispatch(a)
 	return true
 }
 
@@ -221,10 +221,10 @@ func (ac *activities) renewPermit(a *attempt) bool {
 func (a *attempt) lacksPermit() bool { return a.permit == nil && limiterUseOf(a.row) != nil }
 
 // returnPermit gives an attempt's permit back, if it has one. The attempt has certainly not begun.
-func (ac *activities) returnPermit(a *attempt) {
+func (pm *permitWaits) returnPermit(a *attempt) {
 	if p := a.permit; p != nil {
 		a.permit = nil
-		ac.report(a, func(g *permitQueue) { g.reports.settle(*p, time.Time{}) })
+		pm.report(a, func(g *permitQueue) { g.reports.settle(*p, time.Time{}) })
 	}
 }
 

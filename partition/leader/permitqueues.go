@@ -17,6 +17,18 @@ import (
 //
 // If too many queues stand in permit queues, some fall asleep on the disk, and sweeps bring them back in turns.
 
+// permitWaits gets permits from the owners of limiters for the attempts that need one, and dispatches an attempt for
+// each permit. It is the side that asks; [limiters] is the side that grants.
+type permitWaits struct {
+	*base
+	activities *activities
+	readers    *readers
+	waiting    *waitingAttempts
+	recovery   *activityRecovery
+
+	queues permitQueues
+}
+
 // permitQueues has the permit queues of a partition.
 type permitQueues struct {
 	byKey  map[permitKey]*permitQueue
@@ -107,9 +119,9 @@ type permitQueue struct {
 	index int // in the heap
 }
 
-// permitQueueOf returns a permit queue. The caller must call [activities.planPermitQueue].
-func (ac *activities) permitQueueOf(key permitKey) *permitQueue {
-	gs := &ac.permitQueues
+// permitQueueOf returns a permit queue. The caller must call [permitWaits.planPermitQueue].
+func (pm *permitWaits) permitQueueOf(key permitKey) *permitQueue {
+	gs := &pm.queues
 	g := gs.byKey[key]
 	if g == nil {
 		if gs.byKey == nil {
@@ -134,61 +146,61 @@ func (g *permitQueue) noteDeclared(row *partition.Activity) (changed bool) {
 }
 
 // joinedQueue is called for each attempt that begins to wait in a queue.
-func (ac *activities) joinedQueue(q *activityQueue, row *partition.Activity, wasEmpty bool) {
+func (pm *permitWaits) joinedQueue(q *activityQueue, row *partition.Activity, wasEmpty bool) {
 	g, r := q.permitQueue, rankOf(row)
 	if g == nil {
-		ac.serving.wanted = ac.serving.wanted || wasEmpty && q.key.limiter != "" // no node was asked
+		pm.waiting.serving.wanted = pm.waiting.serving.wanted || wasEmpty && q.key.limiter != "" // no node was asked
 		return
 	}
 	if g.noteDeclared(row) || r.priority > g.highest || !g.waits && g.asked[r] < minDemandDepth {
 		g.outdated = true
-		ac.planPermitQueue(g)
+		pm.planPermitQueue(g)
 	}
 }
 
 // enterPermitQueue moves a queue to its permit queue, because a node has room for its attempts.
-func (ac *activities) enterPermitQueue(q *activityQueue) error {
-	gs := &ac.permitQueues
+func (pm *permitWaits) enterPermitQueue(q *activityQueue) error {
+	gs := &pm.queues
 	if g := gs.byKey[q.key.permitKey()]; gs.queues >= maxLimitedQueues || gs.queues >= maxLimitedQueues/2 && g != nil && g.waits {
-		return ac.sleepUntilSweep(q)
+		return pm.sleepUntilSweep(q)
 	}
-	g := ac.addToPermitQueue(q)
-	ac.waiting.setAside(q)
-	defer ac.planPermitQueue(g)
-	return ac.usePermits(g)
+	g := pm.addToPermitQueue(q)
+	pm.waiting.queues.setAside(q)
+	defer pm.planPermitQueue(g)
+	return pm.usePermits(g)
 }
 
-// addToPermitQueue returns the permit queue of a queue. The caller must call [activities.planPermitQueue].
-func (ac *activities) addToPermitQueue(q *activityQueue) *permitQueue {
-	g := ac.permitQueueOf(q.key.permitKey())
+// addToPermitQueue returns the permit queue of a queue. The caller must call [permitWaits.planPermitQueue].
+func (pm *permitWaits) addToPermitQueue(q *activityQueue) *permitQueue {
+	g := pm.permitQueueOf(q.key.permitKey())
 	g.queues, g.outdated = append(g.queues, q), true
 	q.permitQueue, q.asleep = g, false
-	ac.permitQueues.queues++
+	pm.queues.queues++
 	return g
 }
 
 // leavePermitQueue takes a queue from its permit queue, if it stands in one. The caller gives it another place.
-func (ac *activities) leavePermitQueue(q *activityQueue) {
+func (pm *permitWaits) leavePermitQueue(q *activityQueue) {
 	if g := q.permitQueue; g != nil {
-		ac.endStandby(q)
+		pm.endStandby(q)
 		g.queues = slices.DeleteFunc(g.queues, func(other *activityQueue) bool { return other == q })
 		q.permitQueue = nil
-		ac.permitQueues.queues--
+		pm.queues.queues--
 	}
 }
 
 // awaitSlot brings a queue in a permit queue back to the heap, on standby if it can.
-func (ac *activities) awaitSlot(q *activityQueue) error {
-	if !ac.standBy(q) {
-		ac.leavePermitQueue(q)
+func (pm *permitWaits) awaitSlot(q *activityQueue) error {
+	if !pm.standBy(q) {
+		pm.leavePermitQueue(q)
 	}
-	ac.serving.wanted = ac.serving.wanted || ac.serving.admitted > 0 // they may need other room
-	return ac.grown(q, !q.empty())
+	pm.waiting.serving.wanted = pm.waiting.serving.wanted || pm.waiting.serving.admitted > 0 // they may need other room
+	return pm.waiting.grown(q, !q.empty())
 }
 
 // sleepUntilSweep leaves a queue to a later sweep.
-func (ac *activities) sleepUntilSweep(q *activityQueue) error {
-	gs, until := &ac.permitQueues, ac.uptime+permitSweepPause
+func (pm *permitWaits) sleepUntilSweep(q *activityQueue) error {
+	gs, until := &pm.queues, pm.uptime+permitSweepPause
 	if g := gs.byKey[q.key.permitKey()]; g != nil && g.waits && g.held {
 		if gs.held == nil {
 			gs.held = make(map[permitKey]bool)
@@ -196,7 +208,7 @@ func (ac *activities) sleepUntilSweep(q *activityQueue) error {
 		gs.held[g.key.wholeLimiter()], until = true, max(until, g.nextAt)
 	}
 	gs.planSweep(until)
-	return ac.putToSleep(q)
+	return pm.waiting.putToSleep(q)
 }
 
 // planSweep makes sure that there is a sweep at that time or earlier.
@@ -210,18 +222,18 @@ func (gs *permitQueues) planSweep(at time.Duration) {
 func (gs *permitQueues) haveRoom() bool { return gs.queues+sweepQueues <= maxLimitedQueues }
 
 // planPermitQueue notes when a permit queue has something to do next, or drops it.
-func (ac *activities) planPermitQueue(g *permitQueue) {
-	gs := &ac.permitQueues
+func (pm *permitWaits) planPermitQueue(g *permitQueue) {
+	gs := &pm.queues
 	if gs.byKey[g.key] != g {
 		return
 	}
 	if len(g.queues)+len(g.permits)+g.openCalls+g.committing == 0 && g.reports.empty() && !g.unmet {
 		delete(gs.byKey, g.key)
 		heap.Remove(&gs.byDue, g.index)
-		ac.readers.permitQueues.Delete(g.key)
+		pm.readers.permitQueues.Delete(g.key)
 		if len(gs.byKey) == 0 {
 			if len(gs.held) > 0 { // no permit queue is left to probe for them
-				gs.planSweep(ac.uptime + permitSweepPause)
+				gs.planSweep(pm.uptime + permitSweepPause)
 			}
 			gs.byKey, gs.versions, gs.standby, gs.byDue, gs.probeAt = nil, nil, nil, nil, 0 // a map never shrinks
 		}
@@ -254,8 +266,8 @@ func (g *permitQueue) callDue() time.Duration {
 	return g.nextAt
 }
 
-func (ac *activities) permitQueuesDue() time.Duration {
-	gs, due := &ac.permitQueues, never
+func (pm *permitWaits) permitQueuesDue() time.Duration {
+	gs, due := &pm.queues, never
 	if len(gs.byDue) > 0 {
 		due = gs.byDue[0].due
 	}
@@ -268,32 +280,32 @@ func (ac *activities) permitQueuesDue() time.Duration {
 }
 
 // workPermitQueues does what is due in the permit queues.
-func (ac *activities) workPermitQueues() error {
-	gs := &ac.permitQueues
-	if gs.sweepAt > 0 && gs.sweepAt <= ac.uptime {
-		gs.sweepAt, gs.held, ac.waiting.sweepAgain = 0, nil, true
+func (pm *permitWaits) workPermitQueues() error {
+	gs := &pm.queues
+	if gs.sweepAt > 0 && gs.sweepAt <= pm.uptime {
+		gs.sweepAt, gs.held, pm.waiting.queues.sweepAgain = 0, nil, true
 	}
-	if gs.probeAt > 0 && gs.probeAt <= ac.uptime {
-		ac.probePermitQueues()
+	if gs.probeAt > 0 && gs.probeAt <= pm.uptime {
+		pm.probePermitQueues()
 	}
-	for n := 0; n < fewQueues && len(gs.byDue) > 0 && gs.byDue[0].due <= ac.uptime; n++ {
+	for n := 0; n < fewQueues && len(gs.byDue) > 0 && gs.byDue[0].due <= pm.uptime; n++ {
 		g := gs.byDue[0]
-		err := ac.usePermits(g)
-		if err == nil && g.callDue() <= ac.uptime {
-			err = ac.callOwner(g)
+		err := pm.usePermits(g)
+		if err == nil && g.callDue() <= pm.uptime {
+			err = pm.callOwner(g)
 		}
 		if err != nil {
 			return err
 		}
-		ac.planPermitQueue(g)
+		pm.planPermitQueue(g)
 	}
 	return nil
 }
 
 // probePermitQueues ends the wait of one permit queue of each limiter: the one that has asked longest ago. Its answer shows whether
 // the limiter has changed.
-func (ac *activities) probePermitQueues() {
-	gs := &ac.permitQueues
+func (pm *permitWaits) probePermitQueues() {
+	gs := &pm.queues
 	versions, oldest := make(map[permitKey]int64), make(map[permitKey]*permitQueue)
 	for _, g := range gs.byDue {
 		if l := g.key.wholeLimiter(); g.waits && (oldest[l] == nil || g.number < oldest[l].number) {
@@ -302,20 +314,20 @@ func (ac *activities) probePermitQueues() {
 	}
 	for l := range gs.held {
 		if oldest[l] == nil {
-			gs.planSweep(ac.uptime)
+			gs.planSweep(pm.uptime)
 		}
 	}
 	if gs.versions, gs.probeAt = versions, 0; len(oldest) > 0 {
-		gs.probeAt = ac.uptime + permitProbePause
+		gs.probeAt = pm.uptime + permitProbePause
 	}
-	ac.endPermitWaits(func(g *permitQueue) bool { return oldest[g.key.wholeLimiter()] == g })
+	pm.endPermitWaits(func(g *permitQueue) bool { return oldest[g.key.wholeLimiter()] == g })
 }
 
-func (ac *activities) endPermitWaits(of func(*permitQueue) bool) {
-	for _, g := range slices.Clone(ac.permitQueues.byDue) {
+func (pm *permitWaits) endPermitWaits(of func(*permitQueue) bool) {
+	for _, g := range slices.Clone(pm.queues.byDue) {
 		if g.waits && of(g) {
 			g.waits, g.nextAt = false, 0
-			ac.planPermitQueue(g)
+			pm.planPermitQueue(g)
 		}
 	}
 }
@@ -324,16 +336,16 @@ func (ac *activities) endPermitWaits(of func(*permitQueue) bool) {
 var errNoPermits = errors.New("this node cannot call the owners of limiters")
 
 // callOwner tells the owner of the limiter all that a permit queue wants and has to report.
-func (ac *activities) callOwner(g *permitQueue) error {
-	call := PermitCall{Hub: g.key.hub, Limiter: g.key.limiter, Key: g.key.key, From: ac.cfg.Partition, Epoch: ac.epoch}
-	if err := ac.addDemands(g, &call); err != nil {
+func (pm *permitWaits) callOwner(g *permitQueue) error {
+	call := PermitCall{Hub: g.key.hub, Limiter: g.key.limiter, Key: g.key.key, From: pm.cfg.Partition, Epoch: pm.epoch}
+	if err := pm.addDemands(g, &call); err != nil {
 		return err
 	}
 	reports, replaces := g.reports, g.unheard || g.unmet
 	g.reports, g.outdated, g.waits, g.unmet, g.yields = permitReports{}, false, false, false, false
-	if reports.addTo(&call, ac.uptime); len(call.Demands)+len(call.Settled)+len(call.Corrections) == 0 && call.Hold == nil && !replaces && !reports.rates {
-		if g.failures, g.nextAt = 0, ac.uptime+permitCallPause; g.hasStandbyPermits() {
-			g.nextAt = ac.uptime + StandbyLife // or when they are gone
+	if reports.addTo(&call, pm.uptime); len(call.Demands)+len(call.Settled)+len(call.Corrections) == 0 && call.Hold == nil && !replaces && !reports.rates {
+		if g.failures, g.nextAt = 0, pm.uptime+permitCallPause; g.hasStandbyPermits() {
+			g.nextAt = pm.uptime + StandbyLife // or when they are gone
 		}
 		return nil
 	}
@@ -341,18 +353,18 @@ func (ac *activities) callOwner(g *permitQueue) error {
 	for _, d := range call.Demands {
 		demanded += len(d.Costs)
 	}
-	ac.permitQueues.calls++
-	call.Number, call.Rates, call.Declared = ac.permitQueues.calls, g.rates, g.declared
-	g.number, g.unheard, g.askedAt = call.Number, true, ac.uptime
+	pm.queues.calls++
+	call.Number, call.Rates, call.Declared = pm.queues.calls, g.rates, g.declared
+	g.number, g.unheard, g.askedAt = call.Number, true, pm.uptime
 	g.openCalls++
 	done := func(a PermitAnswer, err error) {
-		heard := &permitCallResult{PermitAnswer: a, err: err, permitQueue: g, number: call.Number, demanded: demanded, reports: reports, arrived: ac.elapsed()}
-		_ = ac.inputs.push(heard, internalInputs) // after the end, the permits are lost, which is harmless
+		heard := &permitCallResult{PermitAnswer: a, err: err, permitQueue: g, number: call.Number, demanded: demanded, reports: reports, arrived: pm.elapsed()}
+		_ = pm.inputs.push(heard, internalInputs) // after the end, the permits are lost, which is harmless
 	}
-	if ac.cfg.Permits == nil {
+	if pm.cfg.Permits == nil {
 		done(PermitAnswer{}, errNoPermits)
 	} else {
-		ac.cfg.Permits.Ask(call, done)
+		pm.cfg.Permits.Ask(call, done)
 	}
 	return nil
 }
@@ -372,26 +384,26 @@ func (a *permitCallResult) fail() {}
 
 func (a *permitCallResult) handle(l *loop) error {
 	ac, g := &l.activities, a.permitQueue
-	defer ac.planPermitQueue(g)
+	defer ac.permits.planPermitQueue(g)
 	g.openCalls--
 	newest := a.number == g.number
 	g.unheard = g.unheard && !newest
 	if a.err != nil {
-		ac.permitCallFailed(g, a)
+		ac.permits.permitCallFailed(g, a)
 	} else {
 		if newest {
-			ac.notePermitAnswer(g, a)
+			ac.permits.notePermitAnswer(g, a)
 		}
 		g.outdated = g.outdated || !newest && len(a.Permits) > 0
-		ac.keepPermits(g, a)
-		if err := ac.usePermits(g); err != nil {
+		ac.permits.keepPermits(g, a)
+		if err := ac.permits.usePermits(g); err != nil {
 			return err
 		}
 	}
 	// Keys that get nothing make room first.
-	if n := ac.permitQueues.queues; newest && (n >= maxLimitedQueues*3/4 || n >= maxLimitedQueues/2 && len(a.Permits) == 0) {
+	if n := ac.permits.queues.queues; newest && (n >= maxLimitedQueues*3/4 || n >= maxLimitedQueues/2 && len(a.Permits) == 0) {
 		for _, q := range slices.DeleteFunc(slices.Clone(g.queues), (*activityQueue).onStandby) {
-			if err := ac.sleepUntilSweep(q); err != nil {
+			if err := ac.permits.sleepUntilSweep(q); err != nil {
 				return err
 			}
 		}
@@ -400,12 +412,12 @@ func (a *permitCallResult) handle(l *loop) error {
 }
 
 // notePermitAnswer plans the next call after the answer to the newest one.
-func (ac *activities) notePermitAnswer(g *permitQueue, a *permitCallResult) {
-	gs, limiter := &ac.permitQueues, g.key.wholeLimiter()
+func (pm *permitWaits) notePermitAnswer(g *permitQueue, a *permitCallResult) {
+	gs, limiter := &pm.queues, g.key.wholeLimiter()
 	if known, ok := gs.versions[limiter]; ok && known != a.Version {
-		ac.endPermitWaits(func(other *permitQueue) bool { return other.key.wholeLimiter() == limiter })
+		pm.endPermitWaits(func(other *permitQueue) bool { return other.key.wholeLimiter() == limiter })
 		if gs.held[limiter] {
-			gs.planSweep(ac.uptime)
+			gs.planSweep(pm.uptime)
 		}
 	}
 	gs.versions[limiter] = a.Version
@@ -414,34 +426,34 @@ func (ac *activities) notePermitAnswer(g *permitQueue, a *permitCallResult) {
 	g.unmet = !g.waits && granted < int64(a.demanded)
 	switch {
 	case g.waits:
-		g.nextAt = ac.uptime + a.Wait
+		g.nextAt = pm.uptime + a.Wait
 		for _, q := range g.queues {
-			ac.awaitPermit(q)
+			pm.awaitPermit(q)
 		}
 	case len(a.Permits) == 0:
 		g.nextAt = g.askedAt + permitCallPause
 	}
 	if gs.probeAt == 0 { // it also forgets the versions of limiters that are no longer used
-		gs.probeAt = ac.uptime + permitProbePause
+		gs.probeAt = pm.uptime + permitProbePause
 	}
-	ac.readers.permitQueues.Store(g.key, permitQueueView{rates: new(a.Rates), hold: a.Hold})
+	pm.readers.permitQueues.Store(g.key, permitQueueView{rates: new(a.Rates), hold: a.Hold})
 }
 
 // permitCallFailed plans another call.
-func (ac *activities) permitCallFailed(g *permitQueue, a *permitCallResult) {
-	if !errors.Is(a.err, ErrInvalid) && !slices.Contains(ac.cfg.DeletedHubs(), g.key.hub) {
+func (pm *permitWaits) permitCallFailed(g *permitQueue, a *permitCallResult) {
+	if !errors.Is(a.err, ErrInvalid) && !slices.Contains(pm.cfg.DeletedHubs(), g.key.hub) {
 		g.reports.repeat(a.reports)
 	}
 	if a.number != g.number {
 		return
 	}
-	g.nextAt = ac.uptime + min(permitCallPause<<min(g.failures, 8), maxPermitRetryPause)
+	g.nextAt = pm.uptime + min(permitCallPause<<min(g.failures, 8), maxPermitRetryPause)
 	g.failures++
-	ac.readers.permitQueues.Store(g.key, permitQueueView{problem: "the owner of the limiter does not answer: " + a.err.Error()})
+	pm.readers.permitQueues.Store(g.key, permitQueueView{problem: "the owner of the limiter does not answer: " + a.err.Error()})
 	const longerThanFailover = 20
-	if gs := &ac.permitQueues; g.failures >= longerThanFailover && gs.warnAt <= ac.uptime {
-		gs.warnAt = ac.uptime + time.Minute
-		ac.logger.Warn("could not reach the owner of a limiter; its activities wait", "hub", g.key.hub, "limiter", g.key.limiter, "error", a.err)
+	if gs := &pm.queues; g.failures >= longerThanFailover && gs.warnAt <= pm.uptime {
+		gs.warnAt = pm.uptime + time.Minute
+		pm.logger.Warn("could not reach the owner of a limiter; its activities wait", "hub", g.key.hub, "limiter", g.key.limiter, "error", a.err)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestPermitQueueLetsOnlyPermittedAttemptsBegin(t *testing.T) {
 
 		b.takeCalls()
 		b.pass(time.Minute)
-		if calls, gs := b.takeCalls(), &b.leader.loop.activities.permitQueues; len(calls) > 0 || len(gs.byKey) > 0 || gs.queues > 0 {
+		if calls, gs := b.takeCalls(), &b.leader.loop.activities.permits.queues; len(calls) > 0 || len(gs.byKey) > 0 || gs.queues > 0 {
 			b.t.Errorf("an idle leader has sent %d calls, and has %d permit queues with %d queues", len(calls), len(gs.byKey), gs.queues)
 		}
 	})
@@ -281,7 +281,7 @@ func TestManyClosedKeysHoldUpNoOther(t *testing.T) {
 			}
 		}
 		b.pass(permitSweepPause)
-		if n := len(b.leader.loop.activities.permitQueues.byKey); n > maxLimitedQueues*3/4 {
+		if n := len(b.leader.loop.activities.permits.queues.byKey); n > maxLimitedQueues*3/4 {
 			t.Errorf("%d permit queues are in memory", n)
 		}
 		b.start("open", withLimiter("open", steps(1, 0, ""))...)

@@ -72,14 +72,14 @@ func (r *permitReports) addTo(call *PermitCall, uptime time.Duration) {
 }
 
 // report lets fn add to the reports of an attempt's permit queue.
-func (ac *activities) report(a *attempt, fn func(*permitQueue)) {
-	g := ac.permitQueueOf(queueKeyOf(a.id.Hub, a.row).permitKey())
+func (pm *permitWaits) report(a *attempt, fn func(*permitQueue)) {
+	g := pm.permitQueueOf(queueKeyOf(a.id.Hub, a.row).permitKey())
 	fn(g)
-	ac.planPermitQueue(g)
+	pm.planPermitQueue(g)
 }
 
 // tellLimiter passes on what an attempt has said at its end. spent and f may be nil.
-func (ac *activities) tellLimiter(a *attempt, spent *int64, f *history.Failure) {
+func (pm *permitWaits) tellLimiter(a *attempt, spent *int64, f *history.Failure) {
 	use := limiterUseOf(a.row)
 	if use == nil {
 		return
@@ -89,14 +89,14 @@ func (ac *activities) tellLimiter(a *attempt, spent *int64, f *history.Failure) 
 		if a.permit != nil {
 			granted = a.permit.granted
 		}
-		ac.report(a, func(g *permitQueue) { g.reports.correct(granted, min(*spent, history.MaxQuotaAmount)-use.Cost) })
+		pm.report(a, func(g *permitQueue) { g.reports.correct(granted, min(*spent, history.MaxQuotaAmount)-use.Cost) })
 	}
 	if d := min(f.HoldAll(), MaxActivityHold); d > 0 {
 		reason := strings.ToValidUTF8(history.Shorten(cmp.Or(f.Text(), f.Type), 200), "\uFFFD")
-		ac.report(a, func(g *permitQueue) {
+		pm.report(a, func(g *permitQueue) {
 			g.dropPermits()
-			g.reports.close(&HoldRequest{Instance: a.id.Instance, Reason: reason}, ac.uptime+d)
-			g.holdCall = ac.permitQueues.calls + 1
+			g.reports.close(&HoldRequest{Instance: a.id.Instance, Reason: reason}, pm.uptime+d)
+			g.holdCall = pm.queues.calls + 1
 		})
 	}
 }

@@ -22,14 +22,14 @@ func (k queueKey) slots() queueKey {
 }
 
 // standBy puts a queue on standby and reports true, unless enough others come before it. It leaves the heap alone.
-func (ac *activities) standBy(q *activityQueue) bool {
-	if q.asleep || q.empty() || ac.nobodyRuns(q) {
+func (pm *permitWaits) standBy(q *activityQueue) bool {
+	if q.asleep || q.empty() || pm.waiting.nobodyRuns(q) {
 		return false
 	}
 	if q.onStandby() {
 		return true
 	}
-	gs, slots := &ac.permitQueues, q.key.slots()
+	gs, slots := &pm.queues, q.key.slots()
 	if others := gs.standby[slots]; len(others) == maxStandbyQueues {
 		order := func(a, b *activityQueue) int {
 			return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.served, b.served))
@@ -39,27 +39,27 @@ func (ac *activities) standBy(q *activityQueue) bool {
 			return false
 		}
 		g := last.permitQueue
-		ac.leavePermitQueue(last)
-		ac.planPermitQueue(g)
+		pm.leavePermitQueue(last)
+		pm.planPermitQueue(g)
 	}
 	if q.permitQueue == nil {
-		ac.addToPermitQueue(q)
+		pm.addToPermitQueue(q)
 	}
-	q.standbySince, q.permitQueue.outdated = ac.now, true
+	q.standbySince, q.permitQueue.outdated = pm.now, true
 	gs.standby[slots] = append(gs.standby[slots], q)
-	ac.serving.noteRecent(q)
-	ac.planPermitQueue(q.permitQueue)
+	pm.waiting.serving.noteRecent(q)
+	pm.planPermitQueue(q.permitQueue)
 	return true
 }
 
 // endStandby does nothing unless a queue is on standby. It leaves the heap alone.
-func (ac *activities) endStandby(q *activityQueue) {
+func (pm *permitWaits) endStandby(q *activityQueue) {
 	if !q.onStandby() {
 		return
 	}
-	gs, slots := &ac.permitQueues, q.key.slots()
+	gs, slots := &pm.queues, q.key.slots()
 	others := gs.standby[slots]
-	ac.serving.wanted = ac.serving.wanted || len(others) == maxStandbyQueues // another one may follow
+	pm.waiting.serving.wanted = pm.waiting.serving.wanted || len(others) == maxStandbyQueues // another one may follow
 	if gs.standby[slots] = slices.DeleteFunc(others, func(o *activityQueue) bool { return o == q }); len(others) == 1 {
 		delete(gs.standby, slots)
 	}
@@ -67,47 +67,47 @@ func (ac *activities) endStandby(q *activityQueue) {
 }
 
 // awaitPermit lets a queue in a permit queue wait for its permit alone, outside the heap.
-func (ac *activities) awaitPermit(q *activityQueue) {
-	ac.endStandby(q)
-	ac.waiting.setAside(q)
+func (pm *permitWaits) awaitPermit(q *activityQueue) {
+	pm.endStandby(q)
+	pm.waiting.queues.setAside(q)
 }
 
 func (g *permitQueue) hasStandbyPermits() bool {
 	return slices.ContainsFunc(g.permits, func(p grantedPermit) bool { return p.standby })
 }
 
-// serveStandby is [activities.serve] for a queue on standby for which a node has room.
-func (ac *activities) serveStandby(q *activityQueue) (served bool, err error) {
+// serveStandby is [waitingAttempts.serve] for a queue on standby for which a node has room.
+func (pm *permitWaits) serveStandby(q *activityQueue) (served bool, err error) {
 	g := q.permitQueue
-	defer ac.planPermitQueue(g)
-	ac.expirePermits(g)
-	i, r, err := ac.permitFor(q)
+	defer pm.planPermitQueue(g)
+	pm.expirePermits(g)
+	i, r, err := pm.permitFor(q)
 	if i < 0 {
 		g.outdated = true // if the room stays free, an ordinary permit will do
 		return false, err
 	}
 	p := g.permits[i]
-	if served, err = ac.serveWithPermit(q, r, &p); p.user != nil {
+	if served, err = pm.serveWithPermit(q, r, &p); p.user != nil {
 		if p.user.admitted && p.user.recordingIntent { // it keeps its slot while its note is removed
-			ac.countUntilCommitted(&ac.serving.admitted)
+			pm.recovery.countUntilCommitted(&pm.waiting.serving.admitted)
 		}
 		g.permits = slices.Delete(g.permits, i, i+1)
-		if ac.permitUsed(g, p) {
-			ac.pauseUntilCommitted(g)
+		if pm.permitUsed(g, p) {
+			pm.pauseUntilCommitted(g)
 		}
 	}
 	if q.empty() {
-		ac.leavePermitQueue(q)
+		pm.leavePermitQueue(q)
 	}
 	return served, err
 }
 
 // permitFor returns the index of a permit that a queue can use, or -1, and the rank that gets it. A standby permit goes
 // to another rank if its own is not next, or a queue that never gets a slot could keep all of them.
-func (ac *activities) permitFor(q *activityQueue) (int, rank, error) {
+func (pm *permitWaits) permitFor(q *activityQueue) (int, rank, error) {
 	permits := q.permitQueue.permits
 	for i, p := range permits {
-		first, err := ac.firstOfRank(q, p.rank)
+		first, err := pm.firstOfRank(q, p.rank)
 		if err != nil {
 			return -1, rank{}, err
 		}

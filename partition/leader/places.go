@@ -195,7 +195,7 @@ func (ep *episodes) takePlace(in *loadedInstance) error {
 	if err := ep.runOn(in, fx); err != nil {
 		return err
 	}
-	return ep.activities.release(in)
+	return ep.activities.recovery.release(in)
 }
 
 // timeOutInQueue cancels a run whose deadline has passed before it had a place.

@@ -139,7 +139,7 @@ func (l *loop) failWaiting() {
 		}
 	}
 	l.streamWrites.end()
-	for _, request := range l.activities.afterSurvey {
+	for _, request := range l.activities.recovery.afterSurvey {
 		request.fail()
 	}
 	for _, lane := range l.lanes.inLanes {

@@ -107,7 +107,7 @@ func (r *resolveCommand) do(l *loop, q *request, in *loadedInstance) error {
 		return err
 	}
 	// Nobody will hear how an attempt ends that a node or an outside worker has now, or that an earlier leader began.
-	unclear := !l.activities.isUnsent(a) && (a.state == attemptRunning || !a.row.NextAttempt.After(l.now))
+	unclear := !l.activities.notes.isUnsent(a) && (a.state == attemptRunning || !a.row.NextAttempt.After(l.now))
 	if a.state == attemptRunning {
 		l.state.open.cancel = append(l.state.open.cancel, cancellation{a.id, "the activity was resolved by hand"})
 	}
@@ -161,5 +161,5 @@ func (ac *activities) pending(in *loadedInstance, taskID int32) (*attempt, error
 
 // mayRun reports whether the survey may still find that a node runs an activity.
 func (ac *activities) mayRun(a *attempt) bool {
-	return ac.mayBeFound(a.id.Hub, a.row) && a.instance.attempts[a.id.TaskID] != a && a.row.Outside.IsZero() && !a.row.NextAttempt.After(ac.now)
+	return ac.recovery.mayBeFound(a.id.Hub, a.row) && a.instance.attempts[a.id.TaskID] != a && a.row.Outside.IsZero() && !a.row.NextAttempt.After(ac.now)
 }

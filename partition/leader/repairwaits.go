@@ -59,7 +59,7 @@ func (ac *activities) planRepairs() {
 // searchRepairs reads a page of the pending activities.
 func (ac *activities) searchRepairs() (err error) {
 	_, end := partition.TableRange(ac.cfg.Partition, partition.TableActivities)
-	ac.repairs.next, err = ac.readPending(ac.repairs.next, end, func(addr partition.Address, id int32, row *partition.Activity) error {
+	ac.repairs.next, err = ac.recovery.readPending(ac.repairs.next, end, func(addr partition.Address, id int32, row *partition.Activity) error {
 		ac.wakeIfRepaired(addr, id, row)
 		return nil
 	})

@@ -21,7 +21,7 @@ func (r *result) handle(l *loop) error {
 	id := r.Attempt
 	in, err := l.instances.load(InstanceRef{id.Hub, id.Instance})
 	if err == nil {
-		err = l.activities.adoptByResult(in, id)
+		err = l.activities.recovery.adoptByResult(in, id)
 	}
 	if err != nil {
 		r.fail()
@@ -40,7 +40,7 @@ func (r *result) handle(l *loop) error {
 	if handled, err := l.activities.takeWritten(a, r); handled {
 		return err
 	}
-	l.activities.tellLimiter(a, r.Spent, r.Failure)
+	l.activities.permits.tellLimiter(a, r.Spent, r.Failure)
 	if r.Idle && !a.row.Canceled {
 		return l.activities.repeatIdle(a, r)
 	}
@@ -123,9 +123,9 @@ func (ac *activities) handleStrayResult(r *result) {
 	switch epoch := r.Attempt.Fence.Epoch; {
 	case epoch > ac.epoch:
 		r.recorded(ErrNotLeading) // a newer leader dispatched the attempt
-	case epoch == ac.epoch || ac.surveyed:
+	case epoch == ac.epoch || ac.recovery.surveyed:
 		ac.refuseResult(r.recorded)
-	case !ac.postpone(r): // the survey may find the attempt
+	case !ac.recovery.postpone(r): // the survey may find the attempt
 		r.recorded(ErrOverloaded)
 	}
 }
@@ -161,10 +161,10 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	if waitsForKey {
 		a.row.Attempt-- // the function has not run, so the next attempt has the same number
 	}
-	ac.noteBackOff(a, next)
+	ac.notes.noteBackOff(a, next)
 	ac.timers.addAll(partition.ScheduleRetry(&ac.state, a.instance.addr, a.id.TaskID, a.row, next, f, a.id.Fence))
 	ac.detach(a)
-	ac.planNote(a, longWait)
+	ac.notes.planNote(a, longWait)
 	return true
 }
 
@@ -183,7 +183,7 @@ func (ac *activities) finish(a *attempt, m *message) error {
 	}
 	ac.addAttempts(a, m.Event.Body)
 	failed, ok := m.Event.Body.(*history.TaskFailed)
-	neverBegan := ok && !failed.Failure.MayHaveActed && ac.neverBegan(a)
+	neverBegan := ok && !failed.Failure.MayHaveActed && ac.notes.neverBegan(a)
 	ac.setState(a, attemptFinished)
 	m.attempt = a
 	if ok {
@@ -224,8 +224,8 @@ func (lostAttempts) fail() {}
 func (lost lostAttempts) handle(l *loop) error {
 	ac := &l.activities
 	for _, id := range lost.ids {
-		if ac.surveys(id.Hub) && id.Fence.Epoch < ac.epoch {
-			ac.lostBeforeSurvey[id] = true // the survey may still report it
+		if ac.recovery.surveys(id.Hub) && id.Fence.Epoch < ac.epoch {
+			ac.recovery.lostBeforeSurvey[id] = true // the survey may still report it
 		}
 		if a := ac.runningAttempt(id); a != nil {
 			if err := ac.replace(a, lost.node, "the node was lost", ac.ranUntilCrash(a, lost.node), false); err != nil {

@@ -62,19 +62,19 @@ func (s *serving) planPass(at time.Duration) {
 }
 
 // roomFreed serves the queues, unless that has to wait.
-func (ac *activities) roomFreed() error {
-	if ac.serving.wanted = true; ac.passDue() > ac.uptime {
+func (wa *waitingAttempts) roomFreed() error {
+	if wa.serving.wanted = true; wa.passDue() > wa.uptime {
 		return nil
 	}
-	return ac.pass()
+	return wa.pass()
 }
 
-func (ac *activities) passDue() time.Duration {
-	s := &ac.serving
+func (wa *waitingAttempts) passDue() time.Duration {
+	s := &wa.serving
 	switch {
 	case s.admitted > 0 || !s.wanted && s.laterAt == 0:
 		return never
-	case ac.nextPending == nil && ac.recovering == 0 && s.wanted:
+	case wa.recovery.nextPending == nil && wa.recovery.recovering == 0 && s.wanted:
 		return atOnce
 	case s.wanted:
 		return s.heldUntil
@@ -83,22 +83,22 @@ func (ac *activities) passDue() time.Duration {
 }
 
 // pass gives waiting attempts to nodes as long as these have room.
-func (ac *activities) pass() error {
-	s, w := &ac.serving, &ac.waiting
+func (wa *waitingAttempts) pass() error {
+	s, w := &wa.serving, &wa.queues
 	s.wanted, s.laterAt, s.heldUntil, s.notesRemoved = false, 0, 0, false
 	w.sweepAgain = w.sweepAgain || w.crowded
-	full, budget := ac.uptime >= s.fullAt, rowsPerPage
+	full, budget := wa.uptime >= s.fullAt, rowsPerPage
 	var refused []*activityQueue
 	for len(w.awake) > 0 && budget > 0 && (full || len(refused) < fewQueues) {
 		q := w.awake[0]
-		served, err := ac.serve(q, &budget)
+		served, err := wa.serve(q, &budget)
 		switch {
 		case err != nil:
 		case served && w.crowded && len(w.awake)+len(refused) > maxAwakeQueues/2:
-			err = ac.putToSleep(q) // a sleeping one gets its place
+			err = wa.putToSleep(q) // a sleeping one gets its place
 		case served:
-		case len(w.awake)+len(refused) > alwaysAwake && ac.nobodyRuns(q):
-			err = ac.putToSleep(q)
+		case len(w.awake)+len(refused) > alwaysAwake && wa.nobodyRuns(q):
+			err = wa.putToSleep(q)
 		default:
 			w.setAside(q)
 			refused = append(refused, q)
@@ -108,17 +108,17 @@ func (ac *activities) pass() error {
 		}
 	}
 	if full && len(refused) >= fewQueues {
-		s.fullAt = ac.uptime + time.Duration(len(refused))*fullPassPause
+		s.fullAt = wa.uptime + time.Duration(len(refused))*fullPassPause
 	}
 	if len(w.awake) > 0 && budget > 0 {
 		s.planPass(s.fullAt)
-		if err := ac.serveRecent(&budget); err != nil {
+		if err := wa.serveRecent(&budget); err != nil {
 			return err
 		}
 	}
 	s.wanted = s.wanted || budget == 0
 	for _, q := range refused {
-		if err := ac.reorder(q); err != nil {
+		if err := wa.reorder(q); err != nil {
 			return err
 		}
 	}
@@ -126,13 +126,13 @@ func (ac *activities) pass() error {
 }
 
 // serveRecent lets the recent queues take turns that are still in the heap.
-func (ac *activities) serveRecent(budget *int) error {
-	for next := slices.Clone(ac.serving.recent); len(next) > 0 && *budget > 0; next = next[1:] {
+func (wa *waitingAttempts) serveRecent(budget *int) error {
+	for next := slices.Clone(wa.serving.recent); len(next) > 0 && *budget > 0; next = next[1:] {
 		q := next[0]
 		if q.index < 0 {
 			continue
 		}
-		served, err := ac.serve(q, budget)
+		served, err := wa.serve(q, budget)
 		if err != nil {
 			return err
 		}
@@ -146,83 +146,83 @@ func (ac *activities) serveRecent(budget *int) error {
 // serve gives the first attempt of a queue to a node, or drops it if it is no longer needed. It returns false if no
 // node has room, or if the queue lacks a permit. Each attempt from the disk takes one from the budget, which keeps
 // a step of the loop short.
-func (ac *activities) serve(q *activityQueue, budget *int) (served bool, err error) {
-	s := &ac.serving
+func (wa *waitingAttempts) serve(q *activityQueue, budget *int) (served bool, err error) {
+	s := &wa.serving
 	if before := q.priority; q.disk != nil { // activities may have been deleted
-		if err := ac.reorder(q); err != nil || q.empty() || q.priority != before {
+		if err := wa.reorder(q); err != nil || q.empty() || q.priority != before {
 			return true, err
 		}
 	}
-	if ac.uptime < q.pausedUntil {
+	if wa.uptime < q.pausedUntil {
 		s.planPass(q.pausedUntil)
 		return false, nil
 	}
 	usesLimiter := q.key.limiter != ""
-	if (q.disk != nil || s.admitted > 0 || usesLimiter) && !ac.hasRoom(q.work, q.options, s.admitted+1) {
+	if (q.disk != nil || s.admitted > 0 || usesLimiter) && !wa.activities.hasRoom(q.work, q.options, s.admitted+1) {
 		s.wanted = s.wanted || s.admitted > 0 // they may need other room
 		if usesLimiter && !q.onStandby() {
-			ac.standBy(q)
+			wa.permits.standBy(q)
 		}
 		return false, nil
 	}
 	if usesLimiter {
 		if q.onStandby() {
-			return ac.serveStandby(q)
+			return wa.permits.serveStandby(q)
 		}
-		return false, ac.enterPermitQueue(q)
+		return false, wa.permits.enterPermitQueue(q)
 	}
 	if q.disk == nil {
-		served = ac.serveFromMemory(q, q.memory.keys[0], nil)
-	} else if served, err = ac.serveFromDisk(q, q.disk.turns[0].rank, nil); served {
+		served = wa.serveFromMemory(q, q.memory.keys[0], nil)
+	} else if served, err = wa.serveFromDisk(q, q.disk.turns[0].rank, nil); served {
 		*budget--
 	}
 	if err != nil || !served {
 		return false, err
 	}
-	if s.notesRemoved && s.admitted > s.countBegun(ac.uptime, 0) {
+	if s.notesRemoved && s.admitted > s.countBegun(wa.uptime, 0) {
 		*budget = 0
 	}
 	s.served++
 	q.served = s.served
 	s.noteRecent(q)
-	return true, ac.reorder(q)
+	return true, wa.reorder(q)
 }
 
 // serveFromMemory serves the oldest attempt of a fairness key. p is nil unless the queue has a limiter.
-func (ac *activities) serveFromMemory(q *activityQueue, k *keyQueue, p *grantedPermit) bool {
+func (wa *waitingAttempts) serveFromMemory(q *activityQueue, k *keyQueue, p *grantedPermit) bool {
 	var next ticket
 	if a := k.waiting[0]; a.state == attemptQueued {
-		if s := &ac.serving; p == nil && (hasNote(a.row, ac.epoch) || s.notesRemoved && s.admitted > 0) {
-			if !ac.hasRoom(q.work, q.options, s.admitted+1) {
+		if s := &wa.serving; p == nil && (hasNote(a.row, wa.epoch) || s.notesRemoved && s.admitted > 0) {
+			if !wa.activities.hasRoom(q.work, q.options, s.admitted+1) {
 				return false
 			}
-			ac.removeNote(a)
-			ac.setState(a, attemptCommitting)
-			a.admitted, ac.state.open.needed = true, true // a refusal must not come before it has left the queue
-			ac.dispatchWhenCommitted(a)
-			ac.countUntilCommitted(&s.admitted)
-		} else if !ac.tryWithPermit(a, p) {
+			wa.notes.removeNote(a)
+			wa.activities.setState(a, attemptCommitting)
+			a.admitted, wa.state.open.needed = true, true // a refusal must not come before it has left the queue
+			wa.activities.dispatchWhenCommitted(a)
+			wa.recovery.countUntilCommitted(&s.admitted)
+		} else if !wa.permits.tryWithPermit(a, p) {
 			return false
 		}
-		next = ac.newTicket(ac.now)
+		next = wa.newTicket(wa.now)
 	}
 	q.memory.pop(k, next)
-	ac.waiting.inMemory--
+	wa.queues.inMemory--
 	return true
 }
 
-// serveFromDisk is like [activities.serveFromMemory].
-func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *grantedPermit) (bool, error) {
-	disk, id := &ac.waiting.disk, q.disk.id
+// serveFromDisk is like [waitingAttempts.serveFromMemory].
+func (wa *waitingAttempts) serveFromDisk(q *activityQueue, r rank, p *grantedPermit) (bool, error) {
+	disk, id := &wa.queues.disk, q.disk.id
 	first, err := disk.front(id, r)
 	if err != nil {
 		return false, err
 	}
-	addr, taskID, row, err := ac.readWaiting(first.activity)
+	addr, taskID, row, err := wa.readWaiting(first.activity)
 	if err != nil {
 		return false, err
 	}
-	in, err := ac.instances.load(InstanceRef{addr.Hub, addr.ID})
+	in, err := wa.instances.load(InstanceRef{addr.Hub, addr.ID})
 	if err != nil {
 		return false, err
 	}
@@ -232,26 +232,26 @@ func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *grantedPermit) 
 	if in.attempts[taskID] != nil || row.Canceled || in.record.IsStopped() { // it has ended, or is read again at the resumption
 		return true, disk.remove(id, first, ticket{})
 	}
-	a := ac.newAttempt(in, taskID, row)
+	a := wa.activities.newAttempt(in, taskID, row)
 	a.ticket, a.turn = first.ticket, first.turn
-	if !first.unchecked && ac.serving.admitted == 0 && (p != nil || !hasNote(row, ac.epoch)) {
-		if in.attach(a); !ac.tryWithPermit(a, p) {
-			ac.detach(a)
+	if !first.unchecked && wa.serving.admitted == 0 && (p != nil || !hasNote(row, wa.epoch)) {
+		if in.attach(a); !wa.permits.tryWithPermit(a, p) {
+			wa.activities.detach(a)
 			return false, nil
 		}
-		return true, disk.remove(id, first, ac.newTicket(ac.now))
+		return true, disk.remove(id, first, wa.newTicket(wa.now))
 	}
-	if err := disk.remove(id, first, ac.newTicket(ac.now)); err != nil {
+	if err := disk.remove(id, first, wa.newTicket(wa.now)); err != nil {
 		return false, err
 	}
-	ac.takePermit(a, p)
-	ac.removeNote(a)
+	wa.permits.takePermit(a, p)
+	wa.notes.removeNote(a)
 	if a.admitted = true; first.unchecked {
-		err = ac.begin(a)
+		err = wa.recovery.begin(a)
 	} else { // it must not overtake those that were admitted before it
 		in.attach(a)
-		ac.dispatchWhenCommitted(a)
+		wa.activities.dispatchWhenCommitted(a)
 	}
-	ac.countUntilCommitted(&ac.serving.admitted)
+	wa.recovery.countUntilCommitted(&wa.serving.admitted)
 	return true, err
 }

@@ -112,7 +112,7 @@ func (sw *streamWrites) write(b *writeBatch, w Writes) (_ WriteVerdict, err erro
 	ac, id := sw.activities, w.Attempt
 	a := ac.runningAttempt(id)
 	switch {
-	case a == nil && (id.Fence.Epoch > sw.epoch || id.Fence.Epoch < sw.epoch && ac.surveys(id.Hub) || ac.hasUnwrittenOutcome(id)):
+	case a == nil && (id.Fence.Epoch > sw.epoch || id.Fence.Epoch < sw.epoch && ac.recovery.surveys(id.Hub) || ac.hasUnwrittenOutcome(id)):
 		return WriteAgain, nil
 	case a == nil:
 		return WriteUnwanted, nil
@@ -198,7 +198,7 @@ func (ac *activities) takeWritten(a *attempt, r *result) (handled bool, err erro
 			return true, nil
 		case outcome == partition.Gap:
 			r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost
-			ac.tellLimiter(a, r.Spent, r.Failure)
+			ac.permits.tellLimiter(a, r.Spent, r.Failure)
 			return true, ac.replace(a, r.Node, itemsGone, noDeath, r.OnWorker)
 		}
 	}

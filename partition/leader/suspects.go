@@ -64,7 +64,7 @@ func (ac *activities) trySuspects() error {
 	s := &ac.suspects
 	s.wanted = false
 	s.lines = slices.DeleteFunc(s.lines, func(l *suspectLine) bool {
-		for len(l.waiting) > 0 && (l.waiting[0].state != attemptQueued || ac.renewPermit(l.waiting[0]) || ac.tryDispatch(l.waiting[0])) {
+		for len(l.waiting) > 0 && (l.waiting[0].state != attemptQueued || ac.permits.renewPermit(l.waiting[0]) || ac.tryDispatch(l.waiting[0])) {
 			l.waiting[0] = nil
 			l.waiting = l.waiting[1:]
 		}

@@ -168,7 +168,7 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 		return err
 	}
 	ep.addTail(in, row)
-	ep.activities.hold(in)
+	ep.activities.recovery.hold(in)
 	if in.record.Status == history.Pending {
 		e := ep.state.open
 		e.notices = append(e.notices, &notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs()})
@@ -189,5 +189,5 @@ func (ep *episodes) resume(in *loadedInstance, reason string) error {
 	if !in.record.StartArmed || !in.record.ScheduledStart.After(ep.now) { // else its timer is still to fire
 		ep.instances.requestTurn(in)
 	}
-	return ep.activities.release(in)
+	return ep.activities.recovery.release(in)
 }

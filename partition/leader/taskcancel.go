@@ -38,7 +38,7 @@ func (ac *activities) askToEnd(in *loadedInstance, asked []partition.Task) error
 		ended = ended || a.state == attemptFinished
 	}
 	if len(asked) > rowsPerPage {
-		ac.readAgain(in)
+		ac.recovery.readAgain(in)
 	}
 	if !ended {
 		return nil
@@ -52,7 +52,7 @@ func (ac *activities) settleCanceled(a *attempt) error {
 	case a.state == attemptRunning:
 		ac.tellIfCanceled(a)
 	case !a.row.Outside.IsZero(): // its token may still complete it
-	case ac.isUnsent(a) && !a.row.MayHaveActed:
+	case ac.notes.isUnsent(a) && !a.row.MayHaveActed:
 		return ac.failCanceled(a)
 	case ac.mayRun(a): // it is adopted or recovered after the survey
 	default:
@@ -62,7 +62,7 @@ func (ac *activities) settleCanceled(a *attempt) error {
 	return nil
 }
 
-// recoverCanceled is [activities.recover] for a canceled activity.
+// recoverCanceled is [activityRecovery.recover] for a canceled activity.
 func (ac *activities) recoverCanceled(ref InstanceRef, taskID int32) error {
 	in, err := ac.instances.load(ref)
 	if err != nil {
@@ -118,7 +118,7 @@ func (ac *activities) endGrace(a *attempt) error {
 		ac.timers.addAll(partition.ExtendGrace(&ac.state, a.instance.addr, a.id.TaskID, a.row, ac.now.Add(surveyGrace)))
 		return nil
 	}
-	if ac.isUnsent(a) && !a.row.MayHaveActed {
+	if ac.notes.isUnsent(a) && !a.row.MayHaveActed {
 		return ac.failCanceled(a)
 	}
 	ac.ensureAttached(a)
@@ -128,7 +128,7 @@ func (ac *activities) endGrace(a *attempt) error {
 // failCanceled ends a canceled activity of which no attempt runs.
 func (ac *activities) failCanceled(a *attempt) error {
 	ac.ensureAttached(a)
-	return ac.fail(a, &history.Failure{Type: history.FailureCanceled, NonRetriable: true, MayHaveActed: !ac.neverBegan(a),
+	return ac.fail(a, &history.Failure{Type: history.FailureCanceled, NonRetriable: true, MayHaveActed: !ac.notes.neverBegan(a),
 		Message: fmt.Sprintf("activity %q was canceled", a.row.Name)})
 }
 

@@ -266,12 +266,12 @@ func (ts *timers) fire(in *loadedInstance, t partition.Timer) error {
 
 // fireRetry begins the next attempt of an activity.
 func (ts *timers) fireRetry(in *loadedInstance, t partition.Timer) error {
-	if in.attempts[t.ID] != nil || !ts.activities.surveyed {
+	if in.attempts[t.ID] != nil || !ts.activities.recovery.surveyed {
 		return nil // before the end of the survey, a node may run it; if none does, it is found then
 	}
 	row, err := ts.activities.pendingRow(in, t.ID)
 	if err != nil || row == nil {
 		return err
 	}
-	return ts.activities.recover(in.addr, t.ID, row)
+	return ts.activities.recovery.recover(in.addr, t.ID, row)
 }

@@ -13,7 +13,7 @@ func (ac *activities) listOpen(in *loadedInstance, t partition.Turn, taken []*me
 	}
 	t.Messages, t.Waiting = inboxMessages(taken), inboxMessages(in.messages)
 	return partition.ListOpenActivities(&ac.state, in.addr, in.record, t, func(id int32, row *partition.Activity) bool {
-		return ac.neverBegan(cmp.Or(in.attempts[id], ac.newAttempt(in, id, row)))
+		return ac.notes.neverBegan(cmp.Or(in.attempts[id], ac.newAttempt(in, id, row)))
 	})
 }
 

@@ -70,7 +70,7 @@ func (r *completeCommand) do(l *loop, q *request, in *loadedInstance) error {
 		in.attach(a)
 	}
 	f := cmp.Or(a.row.StreamRefusal(a.id.Fence), r.Failure.Bounded())
-	l.activities.tellLimiter(a, nil, f)
+	l.activities.permits.tellLimiter(a, nil, f)
 	switch {
 	case f == nil:
 		return l.activities.finishAttempt(a, l.answers.newMessage(q, &history.TaskCompleted{TaskID: a.id.TaskID, Result: r.Result}))
@@ -142,13 +142,13 @@ func (ac *activities) attemptByToken(in *loadedInstance, t history.AttemptToken)
 
 // mayBeAdopted reports whether the survey may still find an attempt of an earlier leader.
 func (ac *activities) mayBeAdopted(in *loadedInstance, row *partition.Activity, fence history.Fence) bool {
-	return ac.surveys(in.ref.Hub) && fence.Epoch < ac.epoch && row.Outside.IsZero() &&
+	return ac.recovery.surveys(in.ref.Hub) && fence.Epoch < ac.epoch && row.Outside.IsZero() &&
 		fence.Compare(row.LastFailed) > 0
 }
 
 // postpone makes a request wait until the survey is over.
 func (q *request) postpone(l *loop) {
-	if !l.activities.postpone(q) {
+	if !l.activities.recovery.postpone(q) {
 		q.done <- outcome{err: ErrOverloaded}
 	}
 }

@@ -66,7 +66,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if t.Episode.Decided, err = ep.activities.withAbandoned(in, t); err != nil {
 		return fx, err
 	}
-	if t.NotBegun, err = ep.activities.notBegunIn(in, t); err != nil {
+	if t.NotBegun, err = ep.activities.notes.notBegunIn(in, t); err != nil {
 		return fx, err
 	}
 	t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
@@ -118,13 +118,13 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		in.messages = append(in.messages, &message{InboxMessage: *m})
 	}
 	if t.ByServer {
-		ep.activities.unnoted.remove(localAttemptOf(in))
+		ep.activities.notes.unnoted.remove(localAttemptOf(in))
 	}
 	if in.justPaused = fx.EndOfPause != nil; in.justPaused {
 		in.messages = slices.Insert(in.messages, 0, &message{InboxMessage: *fx.EndOfPause})
 	}
 	if in.justPaused && in.beforeLocal() {
-		if err := ep.activities.planUntried(in, slotWait); err != nil {
+		if err := ep.activities.notes.planUntried(in, slotWait); err != nil {
 			return fx, err
 		}
 	}

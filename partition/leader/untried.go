@@ -14,31 +14,31 @@ import (
 func localAttemptOf(in *loadedInstance) taskRef { return taskRef{in.ref, history.NoID} }
 
 // planUntried is called when the local attempt of a paused instance begins to wait.
-func (ac *activities) planUntried(in *loadedInstance, kind int) error {
-	if ac.handsOver() {
-		return ac.noteUntried(in.ref)
+func (wn *waitNotes) planUntried(in *loadedInstance, kind int) error {
+	if wn.activities.handsOver() {
+		return wn.noteUntried(in.ref)
 	}
-	ac.unnoted.add(localAttemptOf(in), kind, ac.uptime)
+	wn.unnoted.add(localAttemptOf(in), kind, wn.uptime)
 	return nil
 }
 
 // noteUntried writes the note, unless the instance has ended or can still do without.
-func (ac *activities) noteUntried(ref InstanceRef) error {
-	in, err := ac.instances.load(ref)
+func (wn *waitNotes) noteUntried(ref InstanceRef) error {
+	in, err := wn.instances.load(ref)
 	if err != nil || in.record == nil || in.fresh || in.record.Status.Ended() {
 		return err
 	}
-	if in.inLine && !ac.handsOver() && ac.unnoted.bytes < maxUnnotedBytes/2 { // the removal would cost it the memory that it waits for
-		ac.unnoted.add(localAttemptOf(in), frontWait, ac.uptime)
+	if in.inLine && !wn.activities.handsOver() && wn.unnoted.bytes < maxUnnotedBytes/2 { // the removal would cost it the memory that it waits for
+		wn.unnoted.add(localAttemptOf(in), frontWait, wn.uptime)
 		return nil
 	}
-	return partition.RecordUntried(&ac.state, in.addr, in.record, ac.epoch)
+	return partition.RecordUntried(&wn.state, in.addr, in.record, wn.epoch)
 }
 
 // removeUntried removes the note, and requests the turn again when that is committed.
 func (ep *episodes) removeUntried(in *loadedInstance) error {
 	if sameEra(in.record.UntriedIn, ep.epoch) {
-		ep.activities.unnoted.add(localAttemptOf(in), frontWait, ep.uptime)
+		ep.activities.notes.unnoted.add(localAttemptOf(in), frontWait, ep.uptime)
 	}
 	if err := partition.RecordUntried(&ep.state, in.addr, in.record, 0); err != nil {
 		return err

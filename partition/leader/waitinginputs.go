@@ -31,56 +31,56 @@ func inputBytes(s *history.TaskScheduled) int64 {
 }
 
 // keepInput counts the input of an attempt that begins to wait, or drops it.
-func (ac *activities) keepInput(a *attempt) {
+func (wa *waitingAttempts) keepInput(a *attempt) {
 	if a.scheduled == nil {
 		return
 	}
-	if n := inputBytes(a.scheduled); n > maxKeptInputBytes || !ac.takeBytes(a, n) {
+	if n := inputBytes(a.scheduled); n > maxKeptInputBytes || !wa.takeBytes(a, n) {
 		a.scheduled = nil
 	}
 }
 
 // takeBytes counts memory for as long as an attempt waits. It returns false if there is none to spare.
-func (ac *activities) takeBytes(a *attempt, n int64) bool {
-	pool := ac.cfg.Memory.Attempts
+func (wa *waitingAttempts) takeBytes(a *attempt, n int64) bool {
+	pool := wa.cfg.Memory.Attempts
 	if pool.Used()+n > pool.Size()/waitingShare {
 		return false
 	}
 	pool.Add(n)
 	a.waitingBytes += n
-	ac.waitingBytes += n
+	wa.bytes += n
 	return true
 }
 
 // giveBytes gives back what an attempt has taken while it waited.
-func (ac *activities) giveBytes(a *attempt) {
-	ac.cfg.Memory.Attempts.Give(a.waitingBytes)
-	ac.waitingBytes -= a.waitingBytes
+func (wa *waitingAttempts) giveBytes(a *attempt) {
+	wa.cfg.Memory.Attempts.Give(a.waitingBytes)
+	wa.bytes -= a.waitingBytes
 	a.waitingBytes = 0
 }
 
 // worthReading reports whether the input of an attempt is cheap to get, or a node has room for the attempt.
-func (ac *activities) worthReading(a *attempt) bool {
+func (wa *waitingAttempts) worthReading(a *attempt) bool {
 	size := a.instance.record.WholeBytes() // 0: older versions did not count it
 	if (a.scheduled != nil || size > 0 && size <= smallHistoryBytes) && !a.row.Progress {
 		return true
 	}
-	return ac.cfg.Dispatcher.HasRoom(activityWork(a.id.Hub, a.row), a.row.Options, 1)
+	return wa.cfg.Dispatcher.HasRoom(activityWork(a.id.Hub, a.row), a.row.Options, 1)
 }
 
 // readInVain pauses the queue of a large attempt that was refused although a node seemed to have room: the node may
 // lack the memory. Otherwise each freed slot would make the loop read it again.
-func (ac *activities) readInVain(a *attempt, task *ActivityTask) {
+func (wa *waitingAttempts) readInVain(a *attempt, task *ActivityTask) {
 	if n := len(task.Input) + len(task.Progress); n > smallHistoryBytes && a.scheduled == nil {
-		ac.queueOf(a.id.Hub, a.row).pausedUntil = ac.uptime + time.Duration(n)*pausePerByte
+		wa.queueOf(a.id.Hub, a.row).pausedUntil = wa.uptime + time.Duration(n)*pausePerByte
 	}
 }
 
 // end gives back what the waiting attempts hold, because the leadership has ended.
-func (ac *activities) end() {
-	ac.cfg.Memory.Attempts.Give(ac.waitingBytes)
-	ac.waitingBytes = 0
-	if err := ac.waiting.disk.rows.End(); err != nil {
-		ac.logger.Warn("could not delete the queues of activities; the node does so at its next start", "error", err)
+func (wa *waitingAttempts) end() {
+	wa.cfg.Memory.Attempts.Give(wa.bytes)
+	wa.bytes = 0
+	if err := wa.queues.disk.rows.End(); err != nil {
+		wa.logger.Warn("could not delete the queues of activities; the node does so at its next start", "error", err)
 	}
 }

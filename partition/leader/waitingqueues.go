@@ -12,6 +12,22 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
+// waitingAttempts keeps the attempts for which no node has room, and offers them again in their order. It holds a
+// bounded part of them in memory, and the rest on the disk.
+type waitingAttempts struct {
+	*base
+	activities *activities
+	instances  *instances
+	permits    *permitWaits
+	recovery   *activityRecovery
+	notes      *waitNotes
+
+	queues     waitingQueues
+	serving    serving
+	lastTicket uint64
+	bytes      int64 // what the attempts have taken from the node's pool
+}
+
 // waitingQueues has the queues of attempts. There may be one for each task hub, activity and set of labels, so
 // neither time nor memory may grow with their number.
 //
@@ -63,11 +79,11 @@ func attemptsFor(pool *memory.Pool) int {
 func (w *waitingQueues) queued() int { return w.inMemory + w.disk.attempts }
 
 // queueOf returns the queue for an activity.
-func (ac *activities) queueOf(hub history.TaskHub, row *partition.Activity) *activityQueue {
-	w, key := &ac.waiting, queueKeyOf(hub, row)
+func (wa *waitingAttempts) queueOf(hub history.TaskHub, row *partition.Activity) *activityQueue {
+	w, key := &wa.queues, queueKeyOf(hub, row)
 	if q := w.byKey[key]; q != nil {
 		if q.disk != nil && len(q.disk.turns) == 0 { // it may be empty now
-			ac.endIfFailed(ac.reorder(q))
+			wa.activities.endIfFailed(wa.reorder(q))
 		}
 		return q
 	}
@@ -81,7 +97,7 @@ func (ac *activities) queueOf(hub history.TaskHub, row *partition.Activity) *act
 	w.byKey[key] = q
 	if w.someAsleep = w.someAsleep && w.disk.attempts > 0; w.someAsleep {
 		q.disk, q.asleep = w.disk.openQueue(key.id(), false), true
-		ac.endIfFailed(ac.reorder(q))
+		wa.activities.endIfFailed(wa.reorder(q))
 	}
 	return q
 }
@@ -114,61 +130,61 @@ func (w *waitingQueues) closeDisk(q *activityQueue) {
 }
 
 // enqueue makes an attempt wait in its queue.
-func (ac *activities) enqueue(q *activityQueue, a *attempt) error {
-	w, wasEmpty := &ac.waiting, q.empty()
-	ac.setState(a, attemptQueued)
+func (wa *waitingAttempts) enqueue(q *activityQueue, a *attempt) error {
+	w, wasEmpty := &wa.queues, q.empty()
+	wa.activities.setState(a, attemptQueued)
 	size := int64(attemptBytes + len(a.row.LastFailure) + a.row.Panic.Bytes())
 	for _, failed := range a.row.Attempts {
 		size += int64(failed.Bytes())
 	}
-	if q.disk == nil && w.inMemory < ac.cfg.Limits.Attempts && ac.takeBytes(a, size) {
-		ac.keepInput(a)
+	if q.disk == nil && w.inMemory < wa.cfg.Limits.Attempts && wa.takeBytes(a, size) {
+		wa.keepInput(a)
 		q.memory.push(a)
 		w.inMemory++
-	} else if err := errors.Join(ac.moveToDisk(q), ac.leaveOnDisk(q, a, a.claim())); err != nil {
+	} else if err := errors.Join(wa.moveToDisk(q), wa.leaveOnDisk(q, a, a.claim())); err != nil {
 		return err
 	}
-	ac.joinedQueue(q, a.row, wasEmpty)
-	return ac.grown(q, wasEmpty)
+	wa.permits.joinedQueue(q, a.row, wasEmpty)
+	return wa.grown(q, wasEmpty)
 }
 
 // enqueueUnchecked puts a pending activity into its queue on the disk, without loading its instance.
-func (ac *activities) enqueueUnchecked(q *activityQueue, activity []byte, row *partition.Activity) error {
+func (wa *waitingAttempts) enqueueUnchecked(q *activityQueue, activity []byte, row *partition.Activity) error {
 	wasEmpty := q.empty()
-	if err := ac.moveToDisk(q); err != nil {
+	if err := wa.moveToDisk(q); err != nil {
 		return err
 	}
-	t := ac.ticketFor(row)
+	t := wa.ticketFor(row)
 	a := diskAttempt{activity: activity, rank: rankOf(row), ticket: t, turn: t, unchecked: true}
-	if err := ac.waiting.disk.push(q, a, false); err != nil {
+	if err := wa.queues.disk.push(q, a, false); err != nil {
 		return err
 	}
 	if wasEmpty {
-		ac.serving.wanted = true // no node was asked
+		wa.serving.wanted = true // no node was asked
 	}
-	ac.joinedQueue(q, row, wasEmpty)
-	return ac.grown(q, wasEmpty)
+	wa.permits.joinedQueue(q, row, wasEmpty)
+	return wa.grown(q, wasEmpty)
 }
 
 // grown gives a queue its place after it has got an attempt.
-func (ac *activities) grown(q *activityQueue, wasEmpty bool) error {
-	if w := &ac.waiting; wasEmpty && q.permitQueue == nil {
+func (wa *waitingAttempts) grown(q *activityQueue, wasEmpty bool) error {
+	if w := &wa.queues; wasEmpty && q.permitQueue == nil {
 		q.asleep = false
 		switch {
-		case len(w.awake) >= alwaysAwake && ac.nobodyRuns(q):
-			return ac.putToSleep(q)
+		case len(w.awake) >= alwaysAwake && wa.nobodyRuns(q):
+			return wa.putToSleep(q)
 		case len(w.awake) >= maxAwakeQueues:
 			w.crowded = true
-			return ac.putToSleep(q)
+			return wa.putToSleep(q)
 		}
-		ac.serving.noteRecent(q)
+		wa.serving.noteRecent(q)
 	}
-	return ac.reorder(q)
+	return wa.reorder(q)
 }
 
 // moveToDisk moves a queue to the disk, where it stays until it is empty.
-func (ac *activities) moveToDisk(q *activityQueue) error {
-	w := &ac.waiting
+func (wa *waitingAttempts) moveToDisk(q *activityQueue) error {
+	w := &wa.queues
 	if q.disk != nil {
 		return nil
 	}
@@ -180,7 +196,7 @@ func (ac *activities) moveToDisk(q *activityQueue) error {
 		var all []diskAttempt
 		for _, a := range k.waiting {
 			if a.state == attemptQueued {
-				all = append(all, ac.detachForDisk(a, k.turn))
+				all = append(all, wa.detachForDisk(a, k.turn))
 			}
 		}
 		if err := w.disk.pushKey(q, all); err != nil {
@@ -191,22 +207,24 @@ func (ac *activities) moveToDisk(q *activityQueue) error {
 }
 
 // leaveOnDisk adds an attempt to a queue on the disk, and removes it from memory.
-func (ac *activities) leaveOnDisk(q *activityQueue, a *attempt, turn ticket) error {
-	return ac.waiting.disk.push(q, ac.detachForDisk(a, turn), a.refused)
+func (wa *waitingAttempts) leaveOnDisk(q *activityQueue, a *attempt, turn ticket) error {
+	return wa.queues.disk.push(q, wa.detachForDisk(a, turn), a.refused)
 }
 
-func (ac *activities) detachForDisk(a *attempt, turn ticket) diskAttempt {
-	ac.detach(a)
+func (wa *waitingAttempts) detachForDisk(a *attempt, turn ticket) diskAttempt {
+	wa.activities.detach(a)
 	return diskAttempt{activity: a.instance.addr.ActivityKey(a.id.TaskID), rank: rankOf(a.row), ticket: a.ticket, turn: turn}
 }
 
 // activityDeleted is called with the key of each pending activity that the loop deletes. So nothing of a
 // canceled activity, a purged instance or a deleted task hub stays in a queue on the disk.
-func (ac *activities) activityDeleted(key []byte) { ac.endIfFailed(ac.waiting.disk.forget(key)) }
+func (wa *waitingAttempts) activityDeleted(key []byte) {
+	wa.activities.endIfFailed(wa.queues.disk.forget(key))
+}
 
 // reorder moves a queue to its place in the heap. It takes it out if it is empty, asleep, or waits only for a permit.
-func (ac *activities) reorder(q *activityQueue) error {
-	w := &ac.waiting
+func (wa *waitingAttempts) reorder(q *activityQueue) error {
+	w := &wa.queues
 	if q.disk != nil {
 		next, found, err := w.disk.nextRank(q.disk)
 		if err != nil {
@@ -238,71 +256,71 @@ func (w *waitingQueues) setAside(q *activityQueue) {
 }
 
 // nobodyRuns reports whether a queue must wait until [Leader.BindingsChanged].
-func (ac *activities) nobodyRuns(q *activityQueue) bool {
-	if q.runsUntil > ac.waiting.bindings {
+func (wa *waitingAttempts) nobodyRuns(q *activityQueue) bool {
+	if q.runsUntil > wa.queues.bindings {
 		return false
 	}
-	if errors.Is(ac.cfg.Dispatcher.Obstacle(q.work, q.options), ErrNoNode) {
+	if errors.Is(wa.cfg.Dispatcher.Obstacle(q.work, q.options), ErrNoNode) {
 		return true
 	}
-	q.runsUntil = ac.waiting.bindings + 1
+	q.runsUntil = wa.queues.bindings + 1
 	return false
 }
 
-func (ac *activities) putToSleep(q *activityQueue) error {
+func (wa *waitingAttempts) putToSleep(q *activityQueue) error {
 	if g := q.permitQueue; g != nil {
-		ac.leavePermitQueue(q)
-		ac.planPermitQueue(g)
+		wa.permits.leavePermitQueue(q)
+		wa.permits.planPermitQueue(g)
 	}
-	q.asleep, ac.waiting.someAsleep = true, true
-	if err := ac.moveToDisk(q); err != nil {
+	q.asleep, wa.queues.someAsleep = true, true
+	if err := wa.moveToDisk(q); err != nil {
 		return err
 	}
-	return ac.reorder(q)
+	return wa.reorder(q)
 }
 
 // bindingsChanged looks for sleeping queues that a node runs now.
-func (ac *activities) bindingsChanged() {
-	ac.planRepairs()
-	ac.waiting.bindings++
-	ac.waiting.sweepAgain = ac.waiting.someAsleep
+func (wa *waitingAttempts) bindingsChanged() {
+	wa.activities.planRepairs()
+	wa.queues.bindings++
+	wa.queues.sweepAgain = wa.queues.someAsleep
 }
 
-func (ac *activities) sweepDue() time.Duration {
-	if w := &ac.waiting; (w.sweepAgain || w.sweepFrom != nil) && ac.permitQueues.haveRoom() {
+func (wa *waitingAttempts) sweepDue() time.Duration {
+	if w := &wa.queues; (w.sweepAgain || w.sweepFrom != nil) && wa.permits.queues.haveRoom() {
 		return w.sweepAt
 	}
 	return never
 }
 
 // sweep looks at the next queues on the disk, and wakes those that a node runs.
-func (ac *activities) sweep() error {
-	w := &ac.waiting
+func (wa *waitingAttempts) sweep() error {
+	w := &wa.queues
 	if w.sweepFrom == nil {
 		w.sweepAgain, w.crowded = false, false
 	}
-	w.sweepAt = ac.uptime + sweepPause
+	w.sweepAt = wa.uptime + sweepPause
 	budget := rowsPerPage
 	for range sweepQueues {
 		activity, next, err := w.disk.nextQueue(w.sweepFrom)
 		if w.sweepFrom = next; err != nil || next == nil {
 			return err
 		}
-		addr, _, row, err := ac.readWaiting(activity)
+		addr, _, row, err := wa.readWaiting(activity)
 		if err != nil {
 			return err
 		}
-		q := ac.queueOf(addr.Hub, row)
+		q := wa.queueOf(addr.Hub, row)
 		switch {
-		case !q.asleep || ac.nobodyRuns(q):
+		case !q.asleep || wa.nobodyRuns(q):
 		case len(w.awake) < maxAwakeQueues:
-			q.asleep, ac.serving.wanted = false, true
-			ac.serving.noteRecent(q)
-			err = ac.reorder(q)
+			q.asleep, wa.serving.wanted = false, true
+			wa.serving.noteRecent(q)
+			err = wa.reorder(q)
 		default: // the awake ones may wait for ever, and must not hold this one up
 			w.crowded = true
 			for served := true; served && err == nil && budget > 0 && !q.empty(); {
-				served, err = ac.serve(q, &budget)
+				served, err = wa.serve(q, &budget)
 			}
 		}
 		if err != nil {
@@ -313,11 +331,11 @@ func (ac *activities) sweep() error {
 }
 
 // readWaiting reads the row of an activity that waits on the disk.
-func (ac *activities) readWaiting(key []byte) (addr partition.Address, taskID int32, row *partition.Activity, err error) {
+func (wa *waitingAttempts) readWaiting(key []byte) (addr partition.Address, taskID int32, row *partition.Activity, err error) {
 	if addr, taskID, err = partition.ParseActivityKey(key); err != nil {
 		return addr, taskID, nil, err
 	}
-	value, err := ac.state.Get(key)
+	value, err := wa.state.Get(key)
 	if err == nil {
 		row, err = partition.DecodeActivity(value)
 	}

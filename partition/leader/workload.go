@@ -128,7 +128,7 @@ func (q workloadQuestion) handle(l *loop) (err error) {
 	}
 	if !l.paused && !l.holdsAttempts() {
 		l.episodes.addWaiting(r.known)
-		r.queues, err = l.activities.queueCounts()
+		r.queues, err = l.activities.waiting.queueCounts()
 		for _, c := range l.state.unbound.byWork {
 			r.unbound = append(r.unbound, *c)
 		}
@@ -169,13 +169,13 @@ func (ep *episodes) addWaiting(all map[history.Work]Workload) {
 }
 
 // queueCounts returns the queues that have attempts. For one on the disk, since is that of its next attempt.
-func (ac *activities) queueCounts() (all []workCount, err error) {
-	queues := slices.Clone(ac.waiting.awake)
-	for _, g := range ac.permitQueues.byDue {
+func (wa *waitingAttempts) queueCounts() (all []workCount, err error) {
+	queues := slices.Clone(wa.queues.awake)
+	for _, g := range wa.permits.queues.byDue {
 		queues = append(queues, g.queues...)
 	}
 	for _, q := range queues { // the others are on the disk
-		c := workCount{work: q.work, options: q.options, usesLimiter: q.key.limiter != "", since: ac.now}
+		c := workCount{work: q.work, options: q.options, usesLimiter: q.key.limiter != "", since: wa.now}
 		for _, k := range q.memory.keys {
 			for _, a := range k.waiting {
 				if a.state != attemptQueued {
@@ -190,14 +190,14 @@ func (ac *activities) queueCounts() (all []workCount, err error) {
 			all = append(all, c)
 		}
 	}
-	for _, line := range ac.suspects.lines { // as behind a limiter, they lack a worker only if none has room
+	for _, line := range wa.activities.suspects.lines { // as behind a limiter, they lack a worker only if none has room
 		for _, a := range line.waiting {
 			if a.state == attemptQueued {
 				all = append(all, workCount{work: activityWork(a.id.Hub, a.row), options: a.row.Options, usesLimiter: true, since: a.ticket.time(), n: 1})
 			}
 		}
 	}
-	disk := &ac.waiting.disk
+	disk := &wa.queues.disk
 	for id, c := range disk.counts {
 		if q := disk.open[id]; q != nil && len(q.turns) > 0 {
 			k, _, err := disk.readKey(id, q.turns[0].rank)
