@@ -48,7 +48,7 @@ func TestOperatorsChangeRates(t *testing.T) {
 	grants("after a reset of the limiter", 20)
 }
 
-func TestCanaryChangesNoRates(t *testing.T) {
+func TestCanaryRaisesNoRates(t *testing.T) {
 	o, canary := newOwnerTest(t, perSecond(20), demandOf("", 0, 1)), history.Canary{Release: "v2", Percent: 10}
 	o.leader.loop.cfg.Hub = func(history.TaskHub) history.HubSettings { return history.HubSettings{Canary: canary} }
 	grants := func(when string, declared int64, rate int) {
@@ -62,7 +62,9 @@ func TestCanaryChangesNoRates(t *testing.T) {
 		}
 	}
 	grants("at the first use", 20, 20)
-	grants("lowered during a canary", 1, 20)
+	grants("lowered during a canary", 5, 5)
+	o.run(time.Minute)
+	grants("after its calls have stopped", 20, 20)
 	grants("raised during a canary", 50, 20)
 	canary = history.Canary{}
 	grants("after the canary", 50, 50)

@@ -129,8 +129,8 @@ func (ls *limiters) take(q *permitAsk) error {
 		return err
 	}
 	version := lim.Version
-	// A call names no release, so other rates may be the canary's. They would apply to all runs.
-	mayBeCanary := q.Rates != lim.Declared && !lim.DeclaredAt.IsZero() && ls.cfg.Hub(q.Hub).Canary.IsSet()
+	// A call names no release, so new rates may be the canary's. Lower ones are safe for the service, and higher ones wait.
+	mayBeCanary := lim.IsNewRaise(q.Rates) && ls.cfg.Hub(q.Hub).Canary.IsSet()
 	if !mayBeCanary && lim.Declare(q.Rates, q.Declared, ls.now) {
 		partition.WriteLimiter(&ls.state, a, lim)
 	}

@@ -61,7 +61,7 @@ func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
 		return l.takeRates(r, scheduled, now)
 	}
 	earlier := slices.Contains(l.replaced[:], hashOfRates(r))
-	if earlier && since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst) {
+	if earlier && since < rollbackAfter && l.isRaise(r) {
 		return false
 	}
 	// Earlier rates soon after a change come from the release that is being replaced.
@@ -72,6 +72,15 @@ func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
 		l.replaced[0] = last
 	}
 	return l.takeRates(r, scheduled, now)
+}
+
+// IsNewRaise reports whether rates allow more than the declared ones, and are not those of an earlier release.
+func (l *Limiter) IsNewRaise(r history.Rates) bool {
+	return !l.DeclaredAt.IsZero() && l.isRaise(r) && !slices.Contains(l.replaced[:], hashOfRates(r))
+}
+
+func (l *Limiter) isRaise(r history.Rates) bool {
+	return allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst
 }
 
 // hashOfRates is stored, so it must never change. It is not 0.
