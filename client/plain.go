@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 // rawKey marks the context of a call whose value is [reprise.Raw].
@@ -32,22 +32,14 @@ func (s *sending) noteRaw(ctx context.Context) context.Context {
 	return noteRaw[reprise.Raw](ctx)
 }
 
-// purposeField ends the message of a [Prepared] request. It has the result of [Client.plainOnPurpose] for the client that
-// has prepared it. No request has a field with this number, so nodes and older relays ignore it.
-const purposeField = 100_000
-
-func appendPurpose(message []byte, onPurpose bool) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(message, purposeField, protowire.VarintType), protowire.EncodeBool(onPurpose))
-}
-
-// purposeKey is the key of that result in the context of a delivery.
+// purposeKey is the key of what [wire.AppendPurpose] has added, in the context of a delivery.
 type purposeKey struct{}
 
 // notePurpose returns the context for the delivery of a request. If that is from before release 0.7, the keys of the
 // client that delivers it decide.
 func notePurpose(ctx context.Context, req proto.Message) context.Context {
 	for _, onPurpose := range []bool{false, true} {
-		if bytes.HasSuffix(req.ProtoReflect().GetUnknown(), appendPurpose(nil, onPurpose)) {
+		if bytes.HasSuffix(req.ProtoReflect().GetUnknown(), wire.AppendPurpose(nil, onPurpose)) {
 			return context.WithValue(ctx, purposeKey{}, onPurpose)
 		}
 	}

@@ -110,7 +110,7 @@ func (c *Client) pack(ctx context.Context, what call, request func() (proto.Mess
 			}
 			dateLimits(m)
 			p.Message, err = proto.Marshal(m)
-			p.Message = appendPurpose(p.Message, c.plainOnPurpose(ctx))
+			p.Message = wire.AppendPurpose(p.Message, c.plainOnPurpose(ctx))
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)

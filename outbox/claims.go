@@ -12,6 +12,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/internal/chans"
+	"github.com/reprise-run/reprise/internal/wire"
 )
 
 const (
@@ -46,6 +47,7 @@ type claimed struct {
 	id, attempts, due int64
 	request           client.Prepared
 	receipt           client.Receipt
+	again             bool // see [deliveredBefore]
 }
 
 // awaited returns the finished rows that others may wait for: the first one in its lane, the last one in the instance.
@@ -103,14 +105,17 @@ func (s session) claim(found []int64, places, bytes int) (begun []*delivery, lef
 	return begun, left, s.among(ids, func(rows *sql.Rows) error {
 		var c claimed
 		var sent int64
-		if err := rows.Scan(&c.id, &c.attempts, &c.due, &c.receipt.ID, &sent, &c.request.Operation, &c.request.TaskHub, &c.request.Instance, &c.request.Name, &c.request.Message); err != nil {
+		if err := rows.Scan(&c.id, &c.attempts, &c.due, &c.receipt.ID, &sent, &c.request.Operation, &c.request.TaskHub, &c.request.Instance, &c.request.Name, &c.request.Message, &c.again); err != nil {
 			return err
 		}
-		c.receipt.Sent = time.UnixMilli(sent)
+		if c.receipt.Sent = time.UnixMilli(sent); c.again { // the lost cluster has accepted its payload
+			c.request.Message = wire.AppendPurpose(c.request.Message, true)
+		}
 		*byID[c.id] = c
 		return nil
 	}, `UPDATE {rows} SET sent = COALESCE(sent, $1), due = $2, attempts = attempts + 1 WHERE id {ids}
-		RETURNING id, attempts, due, receipt, sent, operation, task_hub, instance, name, message`, now.UnixMilli(), now.Add(claimTime).UnixMilli())
+		RETURNING id, attempts, due, receipt, sent, operation, task_hub, instance, name, message, reason LIKE $3`,
+		now.UnixMilli(), now.Add(claimTime).UnixMilli(), deliveredBefore+"%")
 }
 
 // judge decides what becomes of the row at which a delivery has failed.
@@ -165,8 +170,11 @@ func (s session) record(ended []*delivery) error {
 func (s session) release(d *delivery) error {
 	unsent := d.rows[d.arrived:]
 	if d.failure != nil {
-		c := unsent[0]
-		change, args := `refused = 1, due = 0`, []any{c.id, c.attempts, c.due, asText(d.failure.Error())}
+		c, reason := unsent[0], d.failure.Error()
+		if c.again {
+			reason = deliveredBefore + "; " + reason
+		}
+		change, args := `refused = 1, due = 0`, []any{c.id, c.attempts, c.due, asText(reason)}
 		if unsent = unsent[1:]; !d.refused {
 			change, args = `sent = $5, due = $6`, append(args, c.receipt.Sent.UnixMilli(), d.retryAt.UnixMilli())
 			if len(s.retries) < maxNext {

@@ -27,6 +27,9 @@ const maxKeep = history.ReceiptAge - 24*time.Hour
 // firstGroup is the least value of the column refused in a kept row. Below it are the waiting and the refused rows.
 const firstGroup = 2
 
+// deliveredBefore begins the reason of a kept row that waits again. It tells the relay and people that the row has been accepted.
+const deliveredBefore = "it was delivered before a restore"
+
 // groupOf returns the value of the column refused for the rows that a cluster has taken.
 func groupOf(cluster string) int64 {
 	return firstGroup + int64(crc32.ChecksumIEEE([]byte(cluster)))%(math.MaxInt16-firstGroup)
@@ -99,9 +102,9 @@ func (b *Outbox) takeBackFromRelated(ctx context.Context, cluster string) error 
 			// A row with an attempt keeps its time even if its turn does not come; see [session.release].
 			var changed []int64
 			err = b.takeTurn(ctx, true, func(s session) (err error) {
-				changed, err = s.ids(`UPDATE {rows} SET refused = 0, reason = '', due = 0, attempts = 1 WHERE id IN (SELECT id FROM {rows}
+				changed, err = s.ids(`UPDATE {rows} SET refused = 0, reason = $3, due = 0, attempts = 1 WHERE id IN (SELECT id FROM {rows}
 					WHERE `+s.span(t.group, "0", lastID)+` AND reason = $1 ORDER BY refused, id LIMIT $2`+s.either(` FOR UPDATE`, ``)+`)
-					RETURNING id`, t.cluster, changedAtOnce)
+					RETURNING id`, t.cluster, changedAtOnce, deliveredBefore)
 				return err
 			})
 			if more = len(changed) > 0; more && err == nil {

@@ -13,10 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/encryption"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/clusterid"
 )
 
@@ -48,12 +51,12 @@ func (s *site) backUp() {
 }
 
 // restore loses the cluster, and restores its backup.
-func (s *site) restore() {
+func (s *site) restore(opts ...reprise.RegistryOption) {
 	s.Helper()
 	dir := filepath.Join(s.TempDir(), "restored")
 	_, _, err := backup.Restore(s.Context(), s.store, "", cluster.RestoreConfig{Name: "n1", DataDir: dir, Logger: s.box.log}, nil)
 	s.must(err)
-	node := startNode(s.T, cluster.Config{DataDir: dir})
+	node := startNode(s.T, cluster.Config{DataDir: dir}, opts...)
 	if d, err := node.Client().Cluster(s.Context()); err != nil || !d.Paused {
 		s.Errorf("the restored cluster is not paused: %v", err)
 	}
@@ -95,6 +98,31 @@ func TestRestoreLosesNoDeliveredRow(t *testing.T) {
 				t.Errorf("the run that began after the backup: %q, %v", out, err)
 			}
 		}
+	})
+}
+
+// The writer has no key, and the code has begun to encrypt. Only a row that no cluster has accepted is refused for that.
+func TestRestoreKeepsPlainRowsThatWereAccepted(t *testing.T) {
+	onDialects(t, func(t *testing.T, dialect Dialect) {
+		s, ctx := newSite(t, dialect), t.Context()
+		codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
+		s.must(err)
+		start := func(id history.InstanceID) {
+			_, err := Run(ctx, s.box, s.alone(), echo, "plain", client.WithID(id))
+			s.must(err)
+			s.drained()
+		}
+		s.relay()
+		start("in the backup")
+		s.backUp()
+		start("after it")
+		s.restore(reprise.WithCodec(codec))
+		start("new")
+		if row := s.refused("--accept-plain")[0]; row.Instance != "new" {
+			t.Errorf("refused: %+v", row)
+		}
+		_, err = s.c.Wait(ctx, "after it")
+		s.must(err)
 	})
 }
 

@@ -122,7 +122,7 @@ func (d database) rig(t *testing.T, c *client.Client) rig {
 }
 
 // startNode starts a node that listens on a port, and stops it when the test ends.
-func startNode(t *testing.T, config cluster.Config) *embedded.Node {
+func startNode(t *testing.T, config cluster.Config, opts ...reprise.RegistryOption) *embedded.Node {
 	t.Helper()
 	config.Name, config.APIAddr, config.Partitions = "n1", "127.0.0.1:0", 2
 	config.DataDir = cmp.Or(config.DataDir, t.TempDir())
@@ -131,7 +131,7 @@ func startNode(t *testing.T, config cluster.Config) *embedded.Node {
 		const pace = 50 * time.Millisecond
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = pace, pace, pace
 	}
-	node, err := embedded.Start(t.Context(), config, newRegistry())
+	node, err := embedded.Start(t.Context(), config, newRegistry(opts...))
 	if err != nil {
 		t.Fatal(err)
 	}

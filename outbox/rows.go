@@ -22,7 +22,7 @@ type Row struct {
 	Instance  history.InstanceID
 	Name      string // of the orchestration, the event or the entity's operation
 	Attempts  int64
-	Reason    string // the error of the last attempt; empty if none has failed
+	Reason    string // the error of the last attempt, if any; it begins with a note if a restore has made the row wait again
 }
 
 // Waiting returns up to limit rows that are yet to be delivered, and whose IDs are above after, by ID.

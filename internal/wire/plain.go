@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -11,6 +12,14 @@ import (
 // PlainOnPurpose is the key of metadata with which a client says that it has chosen not to encrypt the payloads that are
 // plain. It protects against mistakes, and is no access control.
 const PlainOnPurpose = "reprise-plain-on-purpose"
+
+// purposeField is a number that no request has, so nodes and older relays ignore it.
+const purposeField = 100_000
+
+// AppendPurpose ends the message of a prepared request with whether its delivery has [PlainOnPurpose]. The last one counts.
+func AppendPurpose(message []byte, onPurpose bool) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(message, purposeField, protowire.VarintType), protowire.EncodeBool(onPurpose))
+}
 
 // HoldsPayload reports whether a field of bytes is a payload. Others have positions, rows of backups, or the reason
 // for a termination, which nodes put into their own texts.
