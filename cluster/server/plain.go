@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -23,7 +24,7 @@ func (s *Server) checkPlain(ctx context.Context, call *access.Call, req any) err
 		return nil
 	}
 	if hub := history.TaskHub(call.TaskHub); first(ctx, wire.PlainOnPurpose) == "" && node.RefusesPlain(hub) && hasPlain(req) {
-		return cluster.PlainRefusal(hub)
+		return cmp.Or(checkCluster(ctx, s.backend), cluster.PlainRefusal(hub)) // only its own cluster may refuse a row of an outbox
 	}
 	return nil
 }
