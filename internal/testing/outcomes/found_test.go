@@ -432,3 +432,7 @@ func TestShieldedCallOutlastsItsOrchestrator(t *testing.T) {
 func TestSilentStepOutlastsItsSaga(t *testing.T) {
 	check(t, Case{With: features{Careless}, Programs: []Program{{Steps: []Step{block(Hasty, step(Charge, Unavailable, Silent), step(Check))}}}})
 }
+
+func TestRatesGoDownDuringACanary(t *testing.T) {
+	check(t, Case{With: features{Workers, Canary}, Programs: []Program{{Number: 8, Scene: Rates, Steps: []Step{{Do: Start}, {Do: Start}}}}})
+}
