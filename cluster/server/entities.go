@@ -84,7 +84,7 @@ func (s *taskHubService) QueryEntities(ctx context.Context, m *durabletask.Query
 	}
 	q := m.GetQuery()
 	list, err := s.backend.Entities(ctx, cluster.EntitiesQuery{
-		Hub: hub, Prefix: entityPrefix(q.GetInstanceIdStartsWith().GetValue()),
+		Hub: hub, Prefix: history.EntityPrefix(q.GetInstanceIdStartsWith().GetValue()),
 		From: wire.Time(q.GetLastModifiedFrom()), To: wire.Bound(q.GetLastModifiedTo()),
 		State: q.GetIncludeState(), Transient: q.GetIncludeTransient(),
 		Limit: int(q.GetPageSize().GetValue()), Token: q.GetContinuationToken().GetValue(),
@@ -123,20 +123,7 @@ func entityRef(ctx context.Context, id string) (leader.InstanceRef, error) {
 	}
 	ref := leader.InstanceRef{Hub: hub, ID: history.InstanceID(id)}
 	if strings.HasPrefix(id, "@") && strings.Count(id, "@") >= 2 {
-		ref.ID = entityPrefix(id)
+		ref.ID = history.EntityPrefix(id)
 	}
 	return ref, history.ValidateEntityID(ref.ID)
-}
-
-// entityPrefix returns the prefix of entity IDs for a text, in which the first @ may be missing
-// and the name can be in any case.
-func entityPrefix(text string) history.InstanceID {
-	if text == "" {
-		return ""
-	}
-	name, key, hasKey := strings.Cut(strings.TrimPrefix(text, "@"), "@")
-	if !hasKey {
-		return history.InstanceID("@" + strings.ToLower(name))
-	}
-	return history.EntityID(name, key)
 }

@@ -134,7 +134,7 @@ func TestQueryEntities(t *testing.T) {
 		t.Errorf("without a query: %v, asked %+v", err, got)
 	}
 	for text, want := range map[string]history.InstanceID{"": "", "@": "@", "@Counter": "@counter", "counter": "@counter", "@A@B@C": "@a@B@C", "a@B": "@a@B"} {
-		if got := entityPrefix(text); got != want {
+		if got := history.EntityPrefix(text); got != want {
 			t.Errorf("prefix %q means %q, want %q", text, got, want)
 		}
 	}
