@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/filled"
 )
 
 var (
@@ -226,6 +227,24 @@ func TestReadsFitTheDescription(t *testing.T) {
 	}
 	if answered < 15 {
 		t.Errorf("only %d reads were answered", answered)
+	}
+}
+
+// HTTP has no Go client that checks a request first. So each handler gets one that is empty, and one that has every field.
+func TestOddRequestsAreNoFaultOfTheNode(t *testing.T) {
+	t.Parallel()
+	a, _ := startWithCounter(t)
+	a.op(`Start {"instanceId":"text","name":"gate"}`, 200, `…`)
+	for _, op := range table.Operations() {
+		if op.Need.Where != table.InHub || op.Waits {
+			continue
+		}
+		for _, body := range []string{`{}`, `null`, string(must(table.Encode(filled.Value(t, op.Request))))} {
+			got := a.do(a.post(op.Name + " " + body))
+			if httpapi.CheckAnswer(t, op.Name, got.status, got.body); got.status >= 500 {
+				t.Errorf("%s %s: %d %s", op.Name, body, got.status, got.body)
+			}
+		}
 	}
 }
 
