@@ -21,9 +21,7 @@ func decodeBody(body []byte, charset string, isJSON bool) ([]byte, error) {
 	name := strings.Replace(strings.ToLower(charset), "utf16", "utf-16", 1)
 	isUTF16 := strings.HasPrefix(name, "utf-16")
 	if isJSON { // it has ASCII characters, so it has zero bytes if and only if it is UTF-16
-		if isUTF16 = bytes.IndexByte(body, 0) >= 0; isUTF16 {
-			name = ""
-		}
+		isUTF16 = bytes.IndexByte(body, 0) >= 0
 	}
 	if !isUTF16 && utf8.Valid(body) {
 		return bytes.TrimPrefix(body, []byte("\uFEFF")), nil

@@ -41,7 +41,7 @@ func TestDecodeBody(t *testing.T) {
 		{body: "\x82\xa0", charset: "unheard-of", fault: `charset "unheard-of" cannot be read`},
 		{body: "`O", charset: "UTF16", want: "你"},
 		{body: "\xff\xfe\x00\x001\x00\x00\x00", isJSON: true, fault: "UTF-32"},
-		{body: "1\x002", isJSON: true, fault: "bytes that are no character"},
+		{body: "1\x002", isJSON: true, fault: "UTF-16 without a byte order mark"},
 	} {
 		got, err := decodeBody([]byte(c.body), c.charset, c.isJSON)
 		if string(got) != c.want || (err == nil) != (c.fault == "") || err != nil && !strings.Contains(err.Error(), c.fault) {
@@ -81,7 +81,7 @@ func FuzzDecodeBody(f *testing.F) {
 		check([]byte(markUTF8+text), charset, false, text)
 		for name, order := range map[string]binary.AppendByteOrder{"UTF-16LE": binary.LittleEndian, "UTF-16BE": binary.BigEndian} {
 			check(encode(markUTF8+text, order), charset, false, text)
-			check(encode(string(quoted), order), charset, true, string(quoted))
+			check(encode(string(quoted), order), name, true, string(quoted))
 			if body := encode(text, order); !strings.HasPrefix(string(body), markUTF8) {
 				check(body, name, false, text)
 			}

@@ -21,7 +21,7 @@ type EncodingError struct {
 // The problems.
 var (
 	errNotUTF8 = errors.New("not UTF-8")
-	errZero    = errors.New("a zero byte, so this is no text, or it is in UTF-32, or it mixes UTF-8 and UTF-16")
+	errZero    = errors.New("a zero byte, so this is no text, or it is UTF-32, or UTF-16 without a byte order mark")
 	errBroken  = errors.New("bytes that are no character in the text's encoding")
 )
 
@@ -29,12 +29,12 @@ func (e *EncodingError) Error() string {
 	return fmt.Sprintf("line %d, column %d: %v; save the text as UTF-8", e.Line, e.Column, e.problem)
 }
 
-// NewReader returns the text of r, which is UTF-8 or UTF-16, as UTF-8. It delivers the text up to the first fault, and
-// then fails with an [EncodingError].
+// NewReader returns the text of r, which is UTF-8 or marked UTF-16, as UTF-8. It delivers the text up to the first fault,
+// and then fails with an [EncodingError].
 func NewReader(r io.Reader) io.Reader { return newReader(r, nil) }
 
 func newReader(r io.Reader, declared encoding.Encoding) io.Reader {
-	var decoder transform.Transformer = &undeclared{}
+	var decoder transform.Transformer = transform.Nop
 	if declared != nil && declared != unicode.UTF8 {
 		decoder = declared.NewDecoder()
 	}
@@ -45,7 +45,7 @@ func newReader(r io.Reader, declared encoding.Encoding) io.Reader {
 // NewLenientReader is like [NewReader], but it replaces what it cannot decode with U+FFFD. It is for files in which
 // such text has no meaning, such as the remarks around a certificate.
 func NewLenientReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(&undeclared{}), unicode.UTF8.NewDecoder(), &cursor{lenient: true}))
+	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(transform.Nop), unicode.UTF8.NewDecoder(), &cursor{lenient: true}))
 }
 
 // reader adds the place to the errors of decoding.
@@ -64,24 +64,6 @@ func (r reader) Read(p []byte) (int, error) {
 		err = &EncodingError{Line: r.at.line + 1, Column: r.at.column + 1, problem: err}
 	}
 	return n, err
-}
-
-// undeclared decodes a text without a byte order mark. It is UTF-8, unless it begins with an ASCII character in UTF-16.
-type undeclared struct{ transform.Transformer }
-
-func (u *undeclared) Reset() { u.Transformer = nil }
-
-func (u *undeclared) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
-	switch { // BOMOverride has waited for the first bytes
-	case u.Transformer != nil:
-	case len(src) > 1 && src[0] < utf8.RuneSelf && src[1] == 0:
-		u.Transformer = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
-	case len(src) > 1 && src[0] == 0 && src[1] < utf8.RuneSelf:
-		u.Transformer = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
-	default:
-		u.Transformer = transform.Nop
-	}
-	return u.Transformer.Transform(dst, src, atEOF)
 }
 
 // lossless fails where a decoder has put U+FFFD for bytes that it cannot read. The decoders of x/text have no strict

@@ -36,12 +36,12 @@ func TestRead(t *testing.T) {
 		{name: "joined files", file: "\uFEFF\uFEFF" + text + "\uFEFF" + text, want: text + text},
 		{name: "UTF-16 LE", file: inUTF16(le, "\uFEFF"+text), want: text},
 		{name: "UTF-16 BE", file: inUTF16(be, "\uFEFF"+text), want: text},
-		{name: "UTF-16 LE without a mark", file: inUTF16(le, text), want: text},
-		{name: "UTF-16 BE without a mark", file: inUTF16(be, text), want: text},
+		{name: "UTF-16 LE without a mark", file: inUTF16(le, "1"), fault: "UTF-16 without a byte order mark"},
+		{name: "UTF-16 BE without a mark", file: inUTF16(be, "1"), fault: "line 1, column 1: a zero byte"},
 		{name: "Windows-1252", file: "1\n\"é Z\xfcrich\"", fault: "line 2, column 5: not UTF-8; save the text as UTF-8"},
 		{name: "cut UTF-8", file: "ab\xc3", fault: "line 1, column 3: not UTF-8"},
-		{name: "cut UTF-16", file: inUTF16(le, "ab")[:3], fault: "line 1, column 2: bytes that are no character"},
-		{name: "half a pair", file: inUTF16(le, "a😀")[:4] + "b\x00", fault: "line 1, column 2: bytes that are no character"},
+		{name: "cut UTF-16", file: inUTF16(le, "\uFEFFab")[:5], fault: "line 1, column 2: bytes that are no character"},
+		{name: "half a pair", file: inUTF16(le, "\uFEFFa😀")[:6] + "b\x00", fault: "line 1, column 2: bytes that are no character"},
 		{name: "UTF-8 cut behind a mark", file: "\uFEFFa\xc3", fault: "line 1, column 2: not UTF-8"},
 		{name: "gzip", file: "\x1f\x8b\x08\x00", fault: "line 1, column 2: not UTF-8"},
 		{name: "UTF-32", file: "\xff\xfe\x00\x001\x00\x00\x00", fault: "UTF-32"},
@@ -57,7 +57,7 @@ func TestRead(t *testing.T) {
 // The decoders work in blocks, which must not cut a character or lose the place.
 func TestReadLongText(t *testing.T) {
 	text := strings.Repeat("aü😀", 5000) + "\n" + strings.Repeat("€", 7000)
-	for _, file := range []string{text, "\uFEFF" + text, inUTF16(binary.LittleEndian, "\uFEFF"+text), inUTF16(binary.BigEndian, text)} {
+	for _, file := range []string{text, "\uFEFF" + text, inUTF16(binary.LittleEndian, "\uFEFF"+text), inUTF16(binary.BigEndian, "\uFEFF"+text)} {
 		if got, err := Read(strings.NewReader(file), len(text)); string(got) != text || err != nil {
 			t.Errorf("%.8q: got %d bytes, %v", file, len(got), err)
 		}
@@ -89,7 +89,7 @@ func TestReadFile(t *testing.T) {
 
 func TestFailedReadIsNoEnd(t *testing.T) {
 	broken := errors.New("broken")
-	for _, before := range []string{"", "1", "12345", inUTF16(binary.LittleEndian, "123"), "1\x002\x003"} {
+	for _, before := range []string{"", "1", "12345", inUTF16(binary.LittleEndian, "\uFEFF123"), "\xff\xfe1\x002\x003"} {
 		if _, err := Read(io.MultiReader(strings.NewReader(before), iotest.ErrReader(broken)), 100); !errors.Is(err, broken) {
 			t.Errorf("after %q: %v", before, err)
 		}
@@ -124,11 +124,10 @@ func FuzzRead(f *testing.F) {
 			}
 			return
 		}
-		for _, plain := range []string{text, "\uFEFF" + text} {
-			for _, file := range []string{plain, inUTF16(binary.LittleEndian, plain), inUTF16(binary.BigEndian, plain)} {
-				if err := iotest.TestReader(NewReader(iotest.HalfReader(strings.NewReader(file))), []byte(text)); err != nil {
-					t.Fatalf("%q: %v", file, err)
-				}
+		marked := "\uFEFF" + text
+		for _, file := range []string{text, marked, inUTF16(binary.LittleEndian, marked), inUTF16(binary.BigEndian, marked)} {
+			if err := iotest.TestReader(NewReader(iotest.HalfReader(strings.NewReader(file))), []byte(text)); err != nil {
+				t.Fatalf("%q: %v", file, err)
 			}
 		}
 	})

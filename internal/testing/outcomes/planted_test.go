@@ -39,7 +39,7 @@ var bugs = []plantedBug{
 	{"an undo does not wait for its step", "saga.go",
 		"awaitEnd(o, s.grace(o), futures)", "if !BUG { awaitEnd(o, s.grace(o), futures) }", []Rule{undoComesLast}, features{OldRules}},
 	{"a rewind keeps undone steps instead of redoing them", "client/rewind.go",
-		"req := &durabletask.RewindInstanceRequest{", "if BUG { o.Undone = history.KeepUndone }; req := &durabletask.RewindInstanceRequest{", []Rule{completedIsWhole}, nil},
+		"_, err := Do(ctx, c, api.Rewind,", "if BUG { o.Undone = history.KeepUndone }; _, err := Do(ctx, c, api.Rewind,", []Rule{completedIsWhole}, nil},
 	{"one error of the codec is final", "internal/codecs/tries.go",
 		"for n := 1; n < tries", "for n := 1; !BUG && n < tries", []Rule{errorIsAskedFor}, nil},
 	{"an old release drops fields of an entity", "entitystate.go",
