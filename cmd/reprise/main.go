@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/admin"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/agents"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
@@ -150,6 +151,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 		{"Stuck activities:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
 		{"Activities that finish outside the cluster:", []*cobra.Command{instances.CompleteCommand(p), instances.FailCommand(p)}},
 		{"Entities:", []*cobra.Command{instances.SignalCommand(p), instances.CallCommand(p), instances.EntityCommand(p), instances.EntitiesCommand(p)}},
+		{"Coding agents:", []*cobra.Command{agents.MCPCommand(p, cluster.Release)}},
 		{"Clusters:", []*cobra.Command{
 			nodes.InitCommand(p), nodes.ServerCommand(p), admin.ClusterCommand(p), admin.HubCommand(p), nodes.AccessCommand(p), nodes.TokenCommand(p), nodes.PayloadKeyCommand(p),
 			admin.BackupCommand(p), admin.RestoreCommand(p), admin.RecoverCommand(p),

@@ -24,6 +24,7 @@ var foreign = []struct {
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
 	{"net/http/pprof", []string{"internal/testing/testcluster"}, "it adds its routes to http.DefaultServeMux of each program; use cluster/internal/profiles"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
+	{"github.com/modelcontextprotocol/go-sdk", []string{"cmd/reprise/..."}, "only the command serves coding agents"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to S3"},
 	{"github.com/Azure", []string{"backup/azure", "e2e"}, "only backup/azure talks to Azure"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},
