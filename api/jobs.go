@@ -61,6 +61,8 @@ func (JobPreviewParams) Need() Need { return Reader }
 type JobPreview struct {
 	// Refusal says why the job would not start. Empty: it would.
 	Refusal string `json:"refusal,omitempty"`
+	// Consequences say what the job would do, in sentences for people.
+	Consequences []string `json:"consequences,omitempty"`
 	// Filter lists the orchestrations. It has only the statuses that the action can change.
 	Filter  history.Filter `json:"filter"`
 	Matched int64          `json:"matched"`

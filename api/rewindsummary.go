@@ -29,6 +29,15 @@ type RewindSummary struct {
 	Unused []history.Decision `json:"unused,omitempty"`
 }
 
+// Plan returns a plan with a step for each group.
+func (s *RewindSummary) Plan() *history.Plan {
+	sum := &history.Plan{Unused: s.Unused}
+	for _, g := range s.Steps {
+		sum.Steps = append(sum.Steps, g.Step())
+	}
+	return sum
+}
+
 // StepGroup stands for all steps with the same name, outcome, fate and reason.
 type StepGroup struct {
 	Count  int64               `json:"count"`

@@ -91,7 +91,7 @@ func TestDecide(t *testing.T) {
 
 func TestDecideForMany(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
-		s.confirm(s.dialog(s.clickOn("instances?hub=shop&status=failed", "Rewind…", "Let it run again"), "2 instances may stop"), "2 done")
+		s.confirm(s.dialog(s.clickOn("instances?hub=shop&status=failed", "Rewind…", "Let it run again"), "2 of them may need a decision"), "2 done")
 		s.dialog(s.clickOn("?hub=shop", "Decide all"), "asks with another input")
 		s.confirm(s.dialog(s.clickOn("instances?hub=shop&waits-for=decision", "Decide…", "Go on, even if it acts twice"), "a second time"), "Decide: 2 instances")
 		if s.expect(s.ask(payout, nil), http.StatusOK, ">Completed<"); paid.Load() != 2 {

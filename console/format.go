@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/flowview"
+	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/internal/units"
 )
 
@@ -28,7 +29,7 @@ var formats = template.FuncMap{
 	"sentence":  sentence,
 	"verb":      verb,
 	"bulkVerb":  bulkVerb,
-	"objection": objectionText,
+	"objection": rewindways.ObjectionSentences,
 	"capital":   capital,
 	"short":     func(text string) string { return history.Shorten(text, 2048) },
 	"lower":     func(v any) string { return strings.ToLower(fmt.Sprint(v)) },

@@ -114,7 +114,7 @@ func (l instances) Actions() (all []history.Action) {
 		if a.Activities { // an outcome is given with the command
 			fits = !a.Outcome && strings.HasPrefix(l.Filter.WaitsFor, history.WaitsForActivity.String())
 		}
-		if fits || decides(action, l.Filter) && slices.Contains(l.Filter.Status, history.Running) {
+		if fits || (history.Change{Action: action}).OnlyDecides(l.Filter) && slices.Contains(l.Filter.Status, history.Running) {
 			all = append(all, action)
 		}
 	}

@@ -1,17 +1,14 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // job is a row of the newest jobs.
@@ -56,8 +53,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		fitting.Created.To = time.Now()
 		v.query.Set("created-before", iso(fitting.Created.To))
 	}
-	deciding := decides(change.Action, fitting)
-	if !deciding && !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
+	if !change.OnlyDecides(fitting) && !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
 		fitting.Completed.To = time.Now()
 		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
@@ -69,30 +65,9 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	}
 	n := job.Matched
 	p.Subject, p.Seen = count(n, "instance"), fmt.Sprint(n)
-	p.Consequences = []string{
-		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), actions.Of(change.Action).Effect,
-		"Runs as a job in the cluster, also if you close this page. You can stop it, but not undo it.",
-	}
-	switch {
-	case deciding:
-		p.Consequences[1] = "They do not go back again. They get your decisions, and their code is tried again."
-	case change.Recursive:
-		p.Consequences = append(p.Consequences, "The number leaves out their children, which are changed even if they do not match.")
-	case change.Action == history.Restart && !change.NewIDs:
-		p.Consequences = append(p.Consequences, "The new runs replace the old ones, whose results and histories are deleted.")
-	}
-	if change.Action == history.Rewind && !deciding && n <= maxExplained {
-		failures, err := v.client.CountBy(ctx, fitting, client.ByFailure)
-		if err != nil {
-			return nil, err
-		}
-		p.Consequences = slices.Insert(p.Consequences, 1, describeFailures(failures)...)
-	}
+	p.Consequences = slices.Insert(job.Consequences, 0, fmt.Sprintf("Changes %s with %s.", p.Subject, selects))
 	if job.Rewinds != nil {
 		p.showRewinds(v, job, change)
-	}
-	if job.Skipped > 0 {
-		p.Consequences = append(p.Consequences, fmt.Sprintf("The job skips %s of them, which are not parked for a panic.", number(job.Skipped)))
 	}
 	if n == 0 {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
@@ -102,21 +77,6 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		return v.To("jobs"), err
 	}
 	return p, nil
-}
-
-// maxExplained is for how many instances a dialog reads why they have failed.
-const maxExplained = 10_000
-
-// describeFailures names the most frequent failures. A repair may have removed only one of them.
-func describeFailures(counts map[string]int64) (lines []string) {
-	byCount := func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }
-	for i, failure := range slices.SortedFunc(maps.Keys(counts), byCount) {
-		if i == 5 {
-			return append(lines, fmt.Sprintf("The rest have %s.", count(len(counts)-i, "other failure")))
-		}
-		lines = append(lines, fmt.Sprintf("%s failed with: %s", number(counts[failure]), failure))
-	}
-	return lines
 }
 
 func planStopJob(ctx context.Context, v *visit) (*plan, error) {

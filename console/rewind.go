@@ -20,7 +20,7 @@ type rewindView struct {
 // showRewind completes the dialog for one instance from its preview.
 func (p *plan) showRewind(v *visit, change history.Change) {
 	found := cmp.Or(p.Plan, &history.Plan{Stage: history.PlanProposed}) // a refusal may have none
-	p.Refusal, p.Rewind.Decided = refusalOf(p.Preview), v.decided(found.Unused)
+	p.Refusal, p.Rewind.Decided = cmp.Or(p.ShortRefusal, p.Refusal), v.decided(found.Unused)
 	if p.Plan != nil {
 		p.Rewind.Table = tableOf(v, found)
 	}
@@ -73,24 +73,13 @@ func (p *plan) offerRepeats(v *visit, chosen history.Undone) {
 	p.offer("Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats())), "A step that has had its effect may have it again, such as a second payment.")
 }
 
-// undoneChoices are the texts for the choices of a rewind.
-var undoneChoices = []struct {
-	choice       history.Undone
-	verb, effect string
-}{
-	{history.RedoUndone, "Rewind and redo undone steps", "These steps run again, with new idempotency keys. A service that goes by the order number ignores them."},
-	{history.KeepUndone, "Rewind and keep undone steps", "These steps do not run again. Restore their effects by hand first."},
-}
-
-// offerUndone names the choice for undone steps, and offers the others. It returns what the choice does.
-func (p *plan) offerUndone(v *visit, chosen history.Undone, mayRedo bool) (effect string) {
-	effect = "Choose below what happens to these steps."
-	for _, c := range undoneChoices {
-		if c.choice == chosen.Choice() {
-			p.Verb, p.Danger, effect = c.verb, true, c.effect
-		} else if mayRedo || c.choice != history.RedoUndone {
-			p.offer(c.verb, v.With("undone", string(c.choice)), c.effect)
+// offerUndone names the choice for undone steps, and offers the others.
+func (p *plan) offerUndone(v *visit, chosen history.Undone, mayRedo bool) {
+	for _, choice := range []history.Undone{history.RedoUndone, history.KeepUndone} {
+		if verb := fmt.Sprintf("Rewind and %s undone steps", choice); choice == chosen.Choice() {
+			p.Verb, p.Danger = verb, true
+		} else if mayRedo || choice != history.RedoUndone {
+			p.offer(verb, v.With("undone", string(choice)), rewindways.UndoneText(choice))
 		}
 	}
-	return effect
 }

@@ -27,7 +27,7 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 		s.namesNoFlag("act?hub=shop&id=a&action=rewind")
 		s.confirm(s.dialog("id=a&action=rewind&undone=redo", "with new idempotency keys"), "write (before the rewind) @board@2")
 		s.confirm(s.dialog("action=rewind&status=failed", "undone steps in 1 of them. The rewind is refused for 1"), "1 done")
-		s.expect(s.ask("jobs?hub=shop", nil), http.StatusOK, "a</a> was refused. A saga has undone steps.")
+		s.expect(s.ask("jobs?hub=shop", nil), http.StatusOK, "a</a> was refused. The undone steps must be redone or kept.")
 		s.namesNoFlag("jobs?hub=shop")
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo", "refused for 0"), "2 done")
 	})

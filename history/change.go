@@ -137,3 +137,8 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	}
 	return f, nil
 }
+
+// OnlyDecides reports whether a job with the filter only gives decisions to runs that were rewound already.
+func (c Change) OnlyDecides(f Filter) bool {
+	return c.Action == Rewind && f.WaitsFor == WaitsForDecision.String()
+}

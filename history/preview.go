@@ -4,7 +4,9 @@ package history
 type Preview struct {
 	// Refusal says why the action is not possible, or would change nothing. Empty: it is possible. If the
 	// caller only lacks a role, the other fields are set, too.
-	Refusal      string   `json:"refusal,omitempty"`
+	Refusal string `json:"refusal,omitempty"`
+	// ShortRefusal is set with most refusals of a rewind. It explains the objections of the plan, and names no flag.
+	ShortRefusal string   `json:"shortRefusal,omitempty" msgpack:"-"`
 	Consequences []string `json:"consequences,omitempty"`
 	// RunsAgain are the first [MaxReruns] activities that a rewind runs again, also in sub-orchestrations.
 	// MoreRunAgain counts the others.

@@ -47,7 +47,8 @@ func TestPurgeCommand(t *testing.T) {
 	}
 }
 
-// A task hub with an archive does not archive what a person purges, so each way to purge says that.
+// A task hub with an archive does not archive what a person purges, so the command says that. With filters,
+// the node does; see TestCommandAndConsoleSayTheSame.
 func TestPurgeDoesNotArchive(t *testing.T) {
 	serve(t)
 	const want = "purge writes nothing to the archive /mnt/a; only retention does\n"
@@ -55,10 +56,8 @@ func TestPurgeDoesNotArchive(t *testing.T) {
 		t.Errorf("without an archive: %+v", got)
 	}
 	try(t, "", "hub", "set", "default", "--archive", "/mnt/a", "--plain")
-	for _, args := range []string{"purge i", "purge --name boat --dry-run", "purge --name boat --yes"} {
-		if got := try(t, "", strings.Fields(args)...); got.code != 0 || !strings.Contains(got.stderr, want) {
-			t.Errorf("%s: %+v", args, got)
-		}
+	if got := try(t, "", "purge", "i"); got.code != 0 || !strings.Contains(got.stderr, want) {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -148,6 +148,41 @@ var objections = map[history.Objection]string{
 	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
 }
 
+// ObjectionSentences is [ObjectionText] as a sentence, with what to do about it.
+func ObjectionSentences(o history.Objection) string {
+	text := ObjectionText(o)
+	return strings.TrimSpace(strings.ToUpper(text[:min(len(text), 1)]) + text[min(len(text), 1):] + ". " + remedies[o])
+}
+
+var remedies = map[history.Objection]string{
+	history.ObjectionUndone:      "A saga has undone them. Choose whether to redo or to keep them.",
+	history.ObjectionKeepOnly:    "Restore their effects by hand, and keep them.",
+	history.ObjectionAtMostOnce:  "Ask its service before you allow repeats.",
+	history.ObjectionUnanswered:  "Wait for that, or take the operation back before you allow repeats.",
+	history.ObjectionTakenID:     "The input of that run may differ.",
+	history.ObjectionChildGone:   "It would repeat all that it has done.",
+	history.ObjectionCanceled:    "Allow repeats only if you want that.",
+	history.ObjectionInterrupted: "So a step might act twice.",
+	history.ObjectionParent:      "Look at that one first.",
+	history.ObjectionNoResult:    "Keep its failure instead.",
+	history.ObjectionLock:        "Its entities may have changed since.",
+	history.ObjectionTooLarge:    "The dry run of its own rewind names the limit.",
+	history.ObjectionOverlap:     "Try again when it has.",
+	history.ObjectionLaterRun:    "Check that before you allow repeats. If this run uses the last result, restart it instead.",
+	history.ObjectionFrom:        "The run cannot go back to the chosen step.",
+}
+
+// UndoneText says what a choice does to the steps that a saga has undone.
+func UndoneText(u history.Undone) string {
+	switch u.Choice() {
+	case history.RedoUndone:
+		return "These steps run again, with new idempotency keys. A service that goes by the order number ignores them."
+	case history.KeepUndone:
+		return "These steps do not run again. Restore their effects by hand first."
+	}
+	return "Choose whether to redo or to keep these steps."
+}
+
 // Choices returns what an operator has chosen for a rewind or a fork, for the audit log and the history.
 func Choices(undone history.Undone, g *history.Guard) string {
 	var words []string

@@ -90,8 +90,9 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 		plans, err := bulkrewind.Count(ctx, matching, func(ctx context.Context, id history.InstanceID) (history.Preview, error) {
 			return rp.Preview(ctx, api.InstanceRef{Hub: r.Hub, ID: id}, r.Change)
 		}, r.Change.Guard, maxPlans)
-		p.Rewinds = &plans
-		return p, err
+		if p.Rewinds = &plans; err != nil {
+			return p, err
+		}
 	case history.LetFail:
 		for in, err := range matching {
 			if err != nil {
@@ -102,7 +103,30 @@ func (rp *Repairs) previewJob(ctx context.Context, r JobRequest, maxPlans int64)
 			}
 		}
 	}
-	return p, nil
+	p.Consequences, err = rp.jobConsequences(ctx, r, p)
+	return p, err
+}
+
+// maxExplained is for how many orchestrations the dry run of a job reads why they have failed.
+const maxExplained = 10_000
+
+// jobConsequences counts what else a person should know before a job, and returns all of it as sentences.
+func (rp *Repairs) jobConsequences(ctx context.Context, r JobRequest, p api.JobPreview) ([]string, error) {
+	facts := preview.JobFacts{JobPreview: p, Change: r.Change, HasArchive: rp.layouts.Hub(r.Hub).Archive != ""}
+	q := CountQuery{Hub: r.Hub, Filter: r.Filter}
+	var counts api.InstanceCounts
+	var err error
+	switch {
+	case r.Change.Action == history.Rewind && !r.Change.OnlyDecides(r.Filter) && p.Matched <= maxExplained:
+		q.By = history.GroupByFailure
+		counts, err = rp.runs.CountInstances(ctx, q)
+		facts.Failures = counts.Groups
+	case r.Change.Action == history.Purge && cmp.Or(q.Filter.WaitsFor, "check") == "check": // those that have ended wait for nothing else
+		q.Filter.WaitsFor = "check"
+		counts, err = rp.runs.CountInstances(ctx, q)
+		facts.ToCheck = counts.Groups[""]
+	}
+	return preview.Job(facts), err
 }
 
 // eachInstance yields the orchestrations that fit a filter, newest first. An error ends the loop.

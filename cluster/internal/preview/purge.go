@@ -14,6 +14,8 @@ type PurgeFacts struct {
 	Marked      bool                  // retention has left the mark of its ID
 }
 
+const notArchived = "Nothing is written to the archive of the task hub."
+
 // Purge returns the preview of a purge of an orchestration.
 func Purge(f PurgeFacts) history.Preview {
 	s := consequences{"It is deleted for good, with its input, result and history.", "A start with its ID then begins a new instance, even if it repeats an earlier start."}
@@ -35,7 +37,7 @@ func Purge(f PurgeFacts) history.Preview {
 		s.add("The preview has not counted all sub-orchestrations. The others that have ended are deleted, too.")
 	}
 	if f.HasArchive {
-		s.add("Nothing is written to the archive of the task hub.")
+		s.add(notArchived)
 	}
 	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
 }

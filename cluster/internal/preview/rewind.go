@@ -60,7 +60,7 @@ type RewindPlan struct {
 // only those that answer soon. A leader of the previous release needs a guard that is not nil.
 func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
-		return RewindPlan{Preview: ofDecisions(root, guard)}, nil
+		return RewindPlan{Preview: withShortRefusal(ofDecisions(root, guard))}, nil
 	}
 	t := rewoundTree{from: from, choice: choice, guard: guard}
 	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
@@ -93,6 +93,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	p := t.out
 	p.Plan = &t.plan.Plan
 	if p.Refusal != "" {
+		p.Preview = withShortRefusal(p.Preview)
 		return p, nil
 	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)

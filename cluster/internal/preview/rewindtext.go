@@ -2,6 +2,7 @@ package preview
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/rewindways"
@@ -30,7 +31,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	s.add("If the code now skips a step that has already run, or changes its input, the run parks and waits for your decision.")
 	s.ofGuard(t.guard, &t.plan.Plan)
 	if t.choice.AllowsRepeats() {
-		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
+		s.add(repeatsAllowed)
 	}
 	if len(sum.Unrepeatable) > 0 {
 		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
@@ -72,4 +73,24 @@ func (t *rewoundTree) countSteps(s *consequences) {
 	s.count(sum.Results, "1 result is kept.", "%d results are kept.")
 	s.count(len(t.out.Reached), "1 sub-orchestration is rewound, too.", "%d sub-orchestrations are rewound, too.")
 	s.count(t.running, "1 sub-orchestration has not ended, and is awaited again.", "%d sub-orchestrations have not ended, and are awaited again.")
+}
+
+const repeatsAllowed = "Repeats are allowed, so a step that has had its effect may have it again."
+
+// withShortRefusal sets that field from the objections of the plan. It stays empty if only the refusal itself can name the
+// limit that is exceeded, or the run that has displaced this one.
+func withShortRefusal(p history.Preview) history.Preview {
+	if p.Plan == nil || len(p.Plan.Objections) == 0 || slices.Contains(p.Plan.Objections, history.ObjectionTooLarge) ||
+		slices.Equal(p.Plan.Objections, []history.Objection{history.ObjectionDisplaced}) {
+		return p
+	}
+	var s consequences
+	for _, o := range p.Plan.Objections {
+		s = append(s, rewindways.ObjectionSentences(o))
+	}
+	if len(p.Undone) > 0 {
+		s.add("Undone: %s.", stepnames.Undone(p.Undone))
+	}
+	p.ShortRefusal = strings.Join(s, " ")
+	return p
 }

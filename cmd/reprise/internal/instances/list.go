@@ -29,6 +29,9 @@ type listJSON struct {
 	Cursor    string         `json:"cursor"`
 	// Incomplete is set after an upgrade, until all orchestrations are in the lists.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Refusal and Consequences are set for a dry run; see [api.JobPreview].
+	Refusal      string   `json:"refusal,omitempty"`
+	Consequences []string `json:"consequences,omitempty"`
 	// Sagas is set for the dry run of a rewind.
 	Sagas *api.RewindSummary `json:"sagas,omitempty"`
 }

@@ -126,8 +126,11 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 			return err
 		}
 		lost = cli.Suffix(": ", countsText(counts))
-		noteChecks(ctx, p, c, filter)
-		noteArchive(ctx, p, c)
+		job, err := previewJob(ctx, c, filter, change)
+		if err != nil {
+			return err
+		}
+		noteConsequences(p, job)
 	}
 	confirmed, err := m.confirm(ctx, p, c, &filter, change.Action, lost)
 	if err != nil {
@@ -199,22 +202,36 @@ func (m *many) confirm(ctx context.Context, p *cli.Program, c *client.Client, f 
 	}
 }
 
+// previewJob asks what a job would do after the person has confirmed it.
+func previewJob(ctx context.Context, c *client.Client, f client.Filter, change client.Change) (api.JobPreview, error) {
+	return client.Do(ctx, c, api.PreviewJob, api.JobPreviewParams{
+		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: math.MaxInt64,
+	})
+}
+
+func noteConsequences(p *cli.Program, job api.JobPreview) {
+	if job.Matched > 0 {
+		for _, sentence := range job.Consequences {
+			p.Note("%s", sentence)
+		}
+	}
+}
+
 // preview shows how many orchestrations fit the filters, and the first ones.
 func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, f client.Filter, change client.Change) error {
 	const shown = 20
 	action := change.Action
-	job, err := client.Do(ctx, c, api.PreviewJob, api.JobPreviewParams{
-		JobParams: api.JobParams{Filter: f, All: true, Change: change, AnyNumber: true, AllowRepeats: true}, MaxPlans: math.MaxInt64,
-	})
+	job, err := previewJob(ctx, c, f, change)
 	if err != nil {
 		return err
 	}
-	total, skipped := job.Matched, job.Skipped
+	total := job.Matched
 	page, err := readPage(ctx, c, f, shown, nil)
 	if err != nil {
 		return err
 	}
 	list := listJSONOf(page)
+	list.Refusal, list.Consequences = job.Refusal, job.Consequences
 	if list.Sagas = job.Rewinds; job.Rewinds != nil {
 		warnUnused(p, job.Rewinds.Unused)
 	}
@@ -227,19 +244,14 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	if err := printList(p.Stdout, page.Instances, f, len(f.Where) > 0); err != nil {
 		return err
 	}
-	if p.Note("would %s %d orchestrations; nothing was changed", action, max(total-skipped, 0)); skipped > 0 {
-		p.Note("%d of the %d that fit the filters would be skipped, because they are not parked for a panic", skipped, total)
-	}
+	p.Note("would %s %d orchestrations; nothing was changed", action, max(total-job.Skipped, 0))
 	if job.Refusal != "" {
 		p.Note("%s", job.Refusal)
 	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
 	}
-	if action == history.Purge {
-		noteChecks(ctx, p, c, f)
-		noteArchive(ctx, p, c)
-	}
+	noteConsequences(p, job)
 	if list.Sagas != nil {
 		return printPlans(p, list.Sagas, change)
 	}

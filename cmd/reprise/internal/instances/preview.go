@@ -55,6 +55,9 @@ func showPreviewWith(p *cli.Program, t *cli.Target, id history.InstanceID, previ
 
 func printPreview(p *cli.Program, id history.InstanceID, preview history.Preview) error {
 	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
+	if preview.ShortRefusal != "" {
+		cli.Printf(w, "%s\n", preview.ShortRefusal)
+	}
 	for _, sentence := range preview.Consequences {
 		cli.Printf(w, "%s\n", sentence)
 	}

@@ -1,7 +1,6 @@
 package instances
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,19 +104,6 @@ func entityInUse(ctx context.Context, c *client.Client, id history.InstanceID) e
 func noteArchive(ctx context.Context, p *cli.Program, c *client.Client) {
 	if hub, err := c.TaskHub(ctx); err == nil && hub.Settings.Archive != "" {
 		p.Note("purge writes nothing to the archive %s; only retention does", hub.Settings.Archive)
-	}
-}
-
-// noteChecks says how many of the orchestrations to purge have steps to check.
-func noteChecks(ctx context.Context, p *cli.Program, c *client.Client, f client.Filter) {
-	if f.WaitsFor = cmp.Or(f.WaitsFor, "check"); f.WaitsFor != "check" { // those that have ended wait for nothing else
-		return
-	}
-	switch n, err := c.Count(ctx, f); {
-	case err != nil:
-		p.Note("it is not known whether any of them has steps to check: %v", err)
-	case n > 0:
-		p.Note("%d of them have steps to check, which a purge forgets; \"%s %s\" shows them", n, p.Hint(c, "list"), filterText(f))
 	}
 }
 

@@ -18,28 +18,15 @@ import (
 
 // printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
 func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) error {
-	if n.WithParent > 0 {
-		p.Note("%d of them would be left to the rewinds of their parents", n.WithParent)
+	if n.Undone > 0 && change.Undone.Choice() == "" {
+		p.Note("choose with --undone redo or --undone keep")
 	}
-	noteUndone(p, n, change.Undone)
-	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
-		if o != history.ObjectionUndone {
-			p.Note("%d of them would be refused: %s", n.Objections[o], rewindways.ObjectionText(o))
-		}
-	}
-	if n.NeedRepeats > n.Objections[history.ObjectionCanceled] {
-		p.Note("in all, %d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
-	}
-	if n.Uncancels > 0 {
-		p.Note("%d of them were canceled, and would forget that and do the rest of their work", n.Uncancels)
-	}
-	if n.MayPark > 0 {
-		p.Note("%d of them may need a decision", n.MayPark)
+	if n.NeedRepeats > 0 {
+		p.Note("to allow repeats, add --allow-repeats")
 	}
 	w := tabwriter.NewWriter(p.Stderr, 0, 0, 2, ' ', 0)
-	var sum history.Plan
 	for i, g := range n.Steps {
-		if sum.Steps = append(sum.Steps, g.Step()); i == 0 {
+		if i == 0 {
 			cli.Printf(w, "\nCOUNT\tSTEP\tBEFORE\tPLAN\tEXAMPLE\n")
 		}
 		cli.Printf(w, "%d\t%s\t%s\t%s\t%s\n", g.Count, cli.OrDash(g.Name), g.Step().BeforeText(), rewindways.StepText(g.Step(), n.Parked), g.Example)
@@ -49,7 +36,7 @@ func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) erro
 	}
 	var ways []rewindways.Way
 	if n.MayPark+n.Objected > n.Objections[history.ObjectionParent] { // otherwise all is decided
-		ways = slices.DeleteFunc(rewindways.Way{}.Decisions(&sum), func(w rewindways.Way) bool {
+		ways = slices.DeleteFunc(rewindways.Way{}.Decisions(n.Plan()), func(w rewindways.Way) bool {
 			return slices.Contains(change.Guard.With().Decisions, w.Change.Guard.Decisions[0])
 		})
 	}
@@ -60,17 +47,6 @@ func printPlans(p *cli.Program, n *api.RewindSummary, change client.Change) erro
 		cli.Printf(w, "* %s:\n    %s\n", way.Text(), shell.Join(rewindways.Flags(way.Change)))
 	}
 	return w.Flush()
-}
-
-// noteUndone says how many orchestrations of a bulk rewind have undone steps.
-func noteUndone(p *cli.Program, n *api.RewindSummary, choice history.Undone) {
-	switch choice = choice.Choice(); {
-	case n.Undone == 0:
-	case choice == "":
-		p.Note("%d of them would be refused, because a saga has undone steps; choose with --undone redo or --undone keep", n.Undone)
-	default:
-		p.Note("%d of them have steps that a saga has undone; with --undone %s, %d of these would be refused", n.Undone, choice, n.Refused)
-	}
 }
 
 // refusedText shows the steps of the rewinds that were refused in a job. Its failures say why.

@@ -1,0 +1,78 @@
+package preview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/api"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+// JobFacts are what the dry run of a job has found.
+type JobFacts struct {
+	api.JobPreview
+	Change history.Change
+	// Failures counts the orchestrations to rewind by their failure.
+	Failures map[string]int64
+	// ToCheck counts the orchestrations to purge that have steps to check.
+	ToCheck    int64
+	HasArchive bool // the task hub has an archive
+}
+
+// Job returns the consequences of a job. They name no flag, because the console shows them, too.
+func Job(f JobFacts) []string {
+	var s consequences
+	s.ofFailures(f.Failures)
+	if f.Change.OnlyDecides(f.Filter) {
+		s.add("They do not go back again. They get your decisions, and their code is tried again.")
+	} else {
+		s = append(s, actions.Of(f.Change.Action).Effect)
+	}
+	s.add("It runs as a job in the cluster, also after you leave. You can stop it, but not undo it.")
+	s.addIf(f.Change.Recursive, "The number leaves out their children, which are changed even if they do not match.")
+	s.addIf(f.Change.Action == history.Restart && !f.Change.NewIDs, "The new runs replace the old ones, whose results and histories are deleted.")
+	s.addIf(f.Skipped > 0, "%d of the %d that fit the filters would be skipped, because they are not parked for a panic.", f.Skipped, f.Matched)
+	s.addIf(f.ToCheck > 0, `%d of them have steps to check, which a purge forgets. To list them, filter by what waits for "check".`, f.ToCheck)
+	s.addIf(f.Change.Action == history.Purge && f.HasArchive, notArchived)
+	if f.Rewinds != nil {
+		s.ofRewinds(f)
+	}
+	return s
+}
+
+func (s *consequences) addIf(wanted bool, format string, args ...any) {
+	if wanted {
+		s.add(format, args...)
+	}
+}
+
+// ofFailures names the most frequent failures. A repair may have removed only one of them.
+func (s *consequences) ofFailures(counts map[string]int64) {
+	const named = 5
+	byCount := func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }
+	for _, failure := range slices.SortedFunc(maps.Keys(counts), byCount)[:min(len(counts), named)] {
+		s.add("%d failed with: %s", counts[failure], failure)
+	}
+	s.count(len(counts)-named, "The rest have 1 other failure.", "The rest have %d other failures.")
+}
+
+// ofRewinds says what the summed plans of a job mean.
+func (s *consequences) ofRewinds(f JobFacts) {
+	n, partly := f.Rewinds, f.Matched > f.Rewinds.Checked
+	s.addIf(partly, "The numbers below are those of the newest %d.", n.Checked)
+	s.ofGuard(f.Change.Guard, n.Plan())
+	s.addIf(n.WithParent > 0, "%d of them would be left to the rewinds of their parents. Check afterwards which are still failed.", n.WithParent)
+	s.addIf(n.Uncancels > 0, "%d of them would forget a cancellation, and do the rest of the work.", n.Uncancels)
+	s.addIf(n.MayPark > 0, "%d of them may need a decision.", n.MayPark)
+	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
+		s.addIf(o != history.ObjectionUndone, "%d of them would be refused. %s", n.Objections[o], rewindways.ObjectionSentences(o))
+	}
+	s.addIf(n.NeedRepeats > n.Objections[history.ObjectionCanceled],
+		"In all, %d of them would be refused unless you allow repeats. The dry run of one names the steps that might act twice.", n.NeedRepeats)
+	s.addIf(n.Undone > 0 || partly && !f.Change.OnlyDecides(f.Filter), "A saga has undone steps in %d of them. The rewind is refused for %d of these. %s",
+		n.Undone, n.Refused, rewindways.UndoneText(f.Change.Undone))
+	s.addIf(f.Change.Undone.AllowsRepeats(), repeatsAllowed)
+}

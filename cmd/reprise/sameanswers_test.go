@@ -1,0 +1,79 @@
+//go:build long
+
+package main
+
+import (
+	"encoding/json"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/console"
+	"github.com/reprise-run/reprise/history"
+)
+
+var dialogText = regexp.MustCompile(`<p id="refusal"[^>]*>(.*?)</p>|<ul id="consequences"><li>(.*?)</ul>`)
+
+// A dry run and the console's dialog have the sentences of the node's preview, and the dialog has no others.
+func TestCommandAndConsoleSayTheSame(t *testing.T) {
+	s := newOutage(t)
+	s.fail("apology1", "wires1", "own-parent1", "declined1")
+	s.says(cli.ExitOK, "start unbound --id open")
+	s.says(cli.ExitOK, "hub set default --plain --archive "+t.TempDir())
+	c := orPanic(client.Dial([]string{os.Getenv("REPRISE_ADDRESS")}))
+	defer c.Close()
+	site := console.New(c)
+	for _, dry := range []struct{ command, dialog, has string }{
+		{"rewind declined1", "action=rewind&id=declined1", "goes back"},
+		{"rewind wires1", "action=rewind&id=wires1", "at most once"},
+		{"restart declined1", "action=restart&id=declined1", "again"},
+		{"purge declined1", "action=purge&id=declined1", "archive"},
+		{"cancel declined1", "action=cancel&id=declined1", "failed already"},
+		{"terminate open", "action=terminate&id=open", ""},
+		{"suspend open", "action=suspend&id=open", ""},
+		{"rewind --name order", "action=rewind&name=order", "1 of them would be refused"},
+		{"rewind --name order --keep-failure ship", "action=rewind&name=order&keep-failure=ship", "old failure"},
+		{"purge --name order --recursive", "action=purge&name=order&recursive=yes", "archive"},
+		{"restart --name order", "action=restart&name=order", "replace the old ones"},
+		{"terminate --name unbound", "action=terminate&name=unbound", "cannot clean up"},
+	} {
+		args := strings.Fields(dry.command + " --dry-run")
+		var fromNode history.Preview
+		if err := json.Unmarshal([]byte(try(t, "", append(args, "-o", "json")...).stdout), &fromNode); err != nil {
+			t.Fatalf("%s: %v", dry.command, err)
+		}
+		want := fromNode.Consequences
+		if fromNode.ShortRefusal != "" {
+			want = []string{fromNode.ShortRefusal}
+		} else if fromNode.Refusal != "" {
+			want = []string{fromNode.Refusal}
+		}
+		printed := try(t, "", args...)
+		if slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(printed.stdout+printed.stderr, s) }) || !strings.Contains(strings.Join(want, ""), dry.has) {
+			t.Errorf("%s printed %+v; want %q, with %q", dry.command, printed, want, dry.has)
+		}
+
+		r, w := httptest.NewRequest(http.MethodGet, "http://localhost/act?"+dry.dialog, nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:1"
+		site.ServeHTTP(w, r)
+		found := dialogText.FindStringSubmatch(w.Body.String())
+		if found == nil {
+			t.Fatalf("%s: %s", dry.dialog, w.Body)
+		}
+		shown := strings.Split(html.UnescapeString(found[1]+found[2]), "<li>")
+		if !strings.Contains(dry.dialog, "id=") { // it repeats the filter
+			shown = shown[1:]
+		}
+		if !slices.Equal(shown, want) {
+			t.Errorf("%s:\nthe console says %q\nthe command says %q", dry.command, shown, want)
+		}
+	}
+	s.says(cli.ExitOK, "purge --name order --yes", "Nothing is written to the archive")
+}
