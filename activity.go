@@ -90,9 +90,9 @@ func (a *activity) start(o *Orchestration, in any, inType, outType reflect.Type,
 			Name: name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
 		}
 		if f.unlisted() {
-			o.h.Unlist(task)
+			o.h.Checklist().Unlist(task)
 		}
-		if o.h.Recall(task, recorded); first == nil {
+		if o.h.InputChecks().Recall(task, recorded); first == nil {
 			compareInput(o, task, inType)
 			first = o.h.Schedule(task, settled)
 			last, all.total = first, first.ScheduleToClose
@@ -347,7 +347,7 @@ func beginLocal(o *Orchestration, all *attempts, name string, inType reflect.Typ
 		task.Attempt++
 		task.ListIfRunning = all.needsListing()
 		p := &engine.Promise{}
-		p.Result, p.Failure = o.h.RunLocal(task)
+		p.Result, p.Failure = o.h.Locals().RunLocal(task)
 		p.Repeated = task.Repeated
 		all.future.trail.began(history.AwaitedStep{TaskID: task.ID, Name: name, Local: true})
 		all.future.taskID = task.ID

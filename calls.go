@@ -42,7 +42,7 @@ func (o *Orchestration) newCall(what string) *future {
 		b.acts(what)
 		return f
 	}
-	if o.h.Corrected(patches.RefusedCallNeverBegan) {
+	if o.h.Rules().Corrected(patches.RefusedCallNeverBegan) {
 		// Under the old rules, code may take the error for that of a whole function, whose earlier call has acted.
 		f.trail.notBegun, f.trail.refused = true, !o.hasOldRules() || !b.actedLate
 	}

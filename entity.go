@@ -230,7 +230,7 @@ func (p operation) start(o *Orchestration, s *Section, e history.InstanceID, in 
 			return nil
 		}
 		call := &history.EntityOperationCalled{Target: e, Operation: p.name, Input: input, Section: s.id()}
-		o.h.Recall(call, recorded)
+		o.h.InputChecks().Recall(call, recorded)
 		compareInput(o, call, inType)
 		return o.h.CallEntity(call, f.watchChange(s, e, settled))
 	}

@@ -296,7 +296,7 @@ var earlierTimeout = NewError(ErrTimeout.code, ErrTimeout.message)
 // timeout returns the [ErrTimeout] for a time limit that the orchestrator sees. errors.Is cannot record the correction:
 // code also calls that where replay does not, such as in a logger.
 func (r *running) timeout() error {
-	if r.h.Corrected(patches.TimeoutIsDeadline) {
+	if r.h.Rules().Corrected(patches.TimeoutIsDeadline) {
 		return ErrTimeout
 	}
 	return earlierTimeout
@@ -308,7 +308,7 @@ func (r *running) errorOf(f *history.Failure) error {
 	err.deadline = errors.Is(err, ErrTimeout) && r.timeout() == ErrTimeout
 	for one := range f.All() {
 		if isMirrored(one) {
-			err.noMirrors = !r.h.Corrected(patches.FindsErrorFields)
+			err.noMirrors = !r.h.Rules().Corrected(patches.FindsErrorFields)
 			break
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // firstInput is called before a call begins. repeats says whether the code may make further attempts.
 func (o *Orchestration) firstInput(name string, repeats bool) *engine.FirstInput {
 	keys, plain := envelope.Split(o.registry.codec)
-	return o.h.FirstInputOf(name, repeats, keys, plain == JSON)
+	return o.h.InputChecks().FirstInputOf(name, repeats, keys, plain == JSON)
 }
 
 // stepInput keeps the input of a step for its undo.
@@ -52,15 +52,15 @@ func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) 
 	}
 	switch {
 	case first != nil && first.Lost:
-		o.h.StopAtNewStep(func() { o.h.StopForLostInput(first) })
+		o.h.InputChecks().StopAtNewStep(func() { o.h.InputChecks().StopForLostInput(first) })
 	case problem != nil:
-		o.h.StopAtNewStep(func() {
+		o.h.InputChecks().StopAtNewStep(func() {
 			codecs.Of(o.codec).Park("read what it needs to undo "+s.step.what, cmp.Or(errors.Unwrap(problem), problem))
 		})
 	default:
 		return fn(in)
 	}
-	defer o.h.StopAtNewStep(nil)
+	defer o.h.InputChecks().StopAtNewStep(nil)
 	return fn(in)
 }
 

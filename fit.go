@@ -127,12 +127,12 @@ func (o *Orchestration) readStored(what string, p history.Payload, into any, che
 }
 
 func (o *Orchestration) readInput(what string, p history.Payload, into any, check *fieldCheck) error {
-	_, err := o.readStored(what, p, into, check, o.h.NeedsWholeValues())
+	_, err := o.readStored(what, p, into, check, o.h.Rules().NeedsWholeValues())
 	return err
 }
 
 func (f *future) readResult(into any) (err error) {
-	f.excused, err = f.o.readStored("output of "+f.what, f.result, into, nil, !f.excused && f.o.h.NeedsWholeValues())
+	f.excused, err = f.o.readStored("output of "+f.what, f.result, into, nil, !f.excused && f.o.h.Rules().NeedsWholeValues())
 	return err
 }
 
@@ -154,7 +154,7 @@ func (o *Orchestration) parkAt(what string, misfit error) {
 // parkAtNewValue lets the run wait for code that can encode a value. A replay goes on, because its values are recorded.
 func parkAtNewValue(c Codec, what string, err error) {
 	s := codecs.Of(c)
-	if h, ok := s.Execution.(*engine.Handle); ok && !h.Quiet() && h.NeedsWholeValues() {
+	if h, ok := s.Execution.(*engine.Handle); ok && !h.Quiet() && h.Rules().NeedsWholeValues() {
 		s.Park("encode the "+what, blameType(c, err))
 	}
 }
@@ -181,7 +181,7 @@ func checkEncoded(s codecs.Scope, what string, v any, data history.Payload) erro
 func makeExact(s codecs.Scope, p history.Payload, into any) {
 	v := reflect.ValueOf(into).Elem()
 	plan := fields.PlanOf(v.Type())
-	if h, ok := s.Execution.(*engine.Handle); plan.MayBeInexact() && !isCustom(s.Codec) && (!ok || h.HasWholeValues()) {
+	if h, ok := s.Execution.(*engine.Handle); plan.MayBeInexact() && !isCustom(s.Codec) && (!ok || h.Rules().HasWholeValues()) {
 		plan.MakeExact(v, plainOf(s.Codec, p))
 	}
 }

@@ -43,10 +43,10 @@ func (s *Saga) keepInForce(o *Orchestration) {
 func (step *sagaStep) keepInForce(o *Orchestration) {
 	f := step.future
 	if f == nil {
-		step.stand(o, o.h.KeepInForce(nil, step.what))
+		step.stand(o, o.h.Checklist().KeepInForce(nil, step.what))
 		return
 	}
-	step.stand(o, o.h.KeepInForce(f.step, step.what))
+	step.stand(o, o.h.Checklist().KeepInForce(f.step, step.what))
 	release := step.inForce.release
 	ended := func() {
 		remote, failed := f.err.(*RemoteError)
@@ -125,7 +125,7 @@ func releaseSteps(steps ...sagaStep) {
 // unlisted reports whether the leader must leave an activity out at a forced end. It knows by their IDs which
 // ones the code reports itself, except those that are only counted.
 func (f *future) unlisted() bool {
-	return f.call != nil && (f.isExempt() || (f.hasUndo || f.call.inDoubt) && f.o.h.InForceIsFull())
+	return f.call != nil && (f.isExempt() || (f.hasUndo || f.call.inDoubt) && f.o.h.Checklist().InForceIsFull())
 }
 
 // keepInDoubt has a forced end name an activity whose call goes on after an unclear failure, in a grace or with a retry.
@@ -134,7 +134,7 @@ func (a *attempts) keepInDoubt() {
 	f := a.future
 	if f.trail.unclear && a.needsListing() {
 		a.inDoubt = true
-		f.waiters = append(f.waiters, a.o.h.KeepForForcedEnd(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: history.OutcomeUnknown}))
+		f.waiters = append(f.waiters, a.o.h.Checklist().KeepForForcedEnd(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: history.OutcomeUnknown}))
 	}
 }
 

@@ -91,7 +91,7 @@ func (f *future) look() error {
 		return f.handOver(f.trail.explain(f.err))
 	}
 	if f.arrival != nil {
-		f.o.h.TakeTags(f.arrival)
+		f.o.h.Tags().TakeTags(f.arrival)
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func (f *future) settle(result history.Payload, err error) {
 
 // read notes that the orchestrator knows that the future is done.
 func (f *future) read() {
-	if f.arrival != nil && f.o.h.Read(f.arrival) {
+	if f.arrival != nil && f.o.h.Inbox().Read(f.arrival) {
 		f.o.scope.remove(f)
 	}
 }
@@ -262,7 +262,7 @@ func (f *future) read() {
 // giveBack gives an event or an update that the orchestrator has not looked at to the next
 // wait. The future then has the error err.
 func (f *future) giveBack(err error, patch string) {
-	if f.arrival != nil && f.o.h.Return(f.arrival, patch) {
+	if f.arrival != nil && f.o.h.Inbox().Return(f.arrival, patch) {
 		f.result, f.value, f.err, f.canceled, f.aborted = nil, nil, err, err, true
 		f.o.scope.remove(f)
 	}

@@ -170,7 +170,7 @@ func (t *trail) explain(err error) error {
 // cancel gives up the present attempt, or the wait for the next one.
 func (a *attempts) cancel(reason string) {
 	t := &a.future.trail
-	if a.about.Kind == history.WaitsForEntity && !a.waits && t.grace > 0 && a.o.h.Corrected(patches.AwaitsOperations) {
+	if a.about.Kind == history.WaitsForEntity && !a.waits && t.grace > 0 && a.o.h.Rules().Corrected(patches.AwaitsOperations) {
 		t.awaited++ // the operation runs anyway
 		a.late = true
 		return
@@ -231,7 +231,7 @@ func (a *attempts) mayRunOn(f *history.Failure) bool {
 // finalError returns the error of all attempts. err is that of the last one, which has failed with f.
 func (a *attempts) finalError(f *history.Failure, err error) error {
 	hidden := a.future.trail.unclear && (f.NotBegun() || !f.OutcomeUnclear())
-	if !hidden || a.future.done || !a.o.h.Corrected(patches.KnowsAllAttempts) {
+	if !hidden || a.future.done || !a.o.h.Rules().Corrected(patches.KnowsAllAttempts) {
 		return err
 	}
 	all := *f.AsBegun()

@@ -49,10 +49,10 @@ func (o *Orchestration) owner() *Orchestration {
 
 func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) {
 	if o.hasOldRules() {
-		o.h.CheckUpdates(name, check)
+		o.h.Updates().CheckUpdates(name, check)
 		return
 	}
-	o.h.CheckUpdates(name, func(input history.Payload) (history.Payload, *history.Failure) {
+	o.h.Updates().CheckUpdates(name, func(input history.Payload) (history.Payload, *history.Failure) {
 		if check, ok := o.validators.newest(name); ok {
 			return check(input)
 		}
@@ -77,7 +77,7 @@ func (o *Orchestration) handleUpdates(name, what string, in, out reflect.Type, f
 			o.reply(asked, out, result, failure)
 		})
 	}
-	install := func() { o.h.HandleUpdatesUntil(name, o.scope.passedDeadline(), handle) }
+	install := func() { o.h.Updates().HandleUpdatesUntil(name, o.scope.passedDeadline(), handle) }
 	if install(); o.hasOldRules() {
 		return
 	}
@@ -94,6 +94,6 @@ func (o *Orchestration) removeHandler(name string) {
 	if installOuter, ok := o.updateHandlers.newest(name); ok {
 		installOuter()
 	} else {
-		o.h.RemoveHandler(name)
+		o.h.Updates().RemoveHandler(name)
 	}
 }

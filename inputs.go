@@ -35,17 +35,17 @@ func describeInput(r *Registry, in reflect.Type) string {
 // compareInput lets a rewind or a replay recognize the decision that the sender is about to make by the value of its input.
 func compareInput(from Sender, decision history.Body, in reflect.Type) {
 	decodeForKey(from, decision, in)
-	if o, ok := from.(*Orchestration); ok && o.h.NeedsComparer(decision) {
-		o.h.CompareInput(decision, comparerOf(o, in))
+	if o, ok := from.(*Orchestration); ok && o.h.InputChecks().NeedsComparer(decision) {
+		o.h.KeptSteps().CompareInput(decision, comparerOf(o, in))
 	}
 }
 
 // reply answers an update. A rewind recognizes the reply by the value of its result.
 func (o *Orchestration) reply(u *engine.Update, out reflect.Type, result history.Payload, failure *history.Failure) {
-	if o.h.MayRepeat() {
+	if o.h.KeptSteps().MayRepeat() {
 		u.Results = comparerOf(o, out)
 	}
-	o.h.Reply(u, result, failure)
+	o.h.Updates().Reply(u, result, failure)
 }
 
 func comparerOf(o *Orchestration, in reflect.Type) sameinput.Comparer {

@@ -138,7 +138,7 @@ type compoundCall struct {
 	first *future
 }
 
-func (c *compoundCall) Corrected(patch string) bool { return c.o.h.Corrected(patch) }
+func (c *compoundCall) Corrected(patch string) bool { return c.o.h.Rules().Corrected(patch) }
 
 func (c *compoundCall) TakeOver(attempt any) (repeated bool) {
 	f := attempt.(Awaitable).of(c.o)

@@ -46,14 +46,14 @@ var errCodecExits = errors.New("the codec called runtime.Goexit")
 // skipMisfits makes the future of a message skip what does not fit a t. part begins the name of the value in errors.
 func (f *future) skipMisfits(part string, t reflect.Type) {
 	o, cancel := f.o, f.cancel
-	o.h.SetFilter(f.arrival, engine.Filter{
+	o.h.Inbox().SetFilter(f.arrival, engine.Filter{
 		Check: func(data history.Payload) *history.Failure {
 			if t == reflect.TypeFor[None]() || t == reflect.TypeFor[Raw]() {
 				return nil
 			}
 			value, err := o.tryMessage(part+f.what, data, t)
 			switch {
-			case err == nil && o.h.HasWholeValues() && !isCustom(o.codec): // the log must see the calls of another codec
+			case err == nil && o.h.Rules().HasWholeValues() && !isCustom(o.codec): // the log must see the calls of another codec
 				f.fitting = &decoded{data, value}
 			case dropsField(err) && o.messageLoss(f.what, data, t, fields.NonNull) != nil:
 				return nil // the run waits for the release that knows the field
@@ -80,7 +80,7 @@ func (f *future) readMessage(what string, into any) error {
 		target.Set(reflect.ValueOf(d.value).Elem())
 		return nil
 	}
-	if !o.h.HasWholeValues() || !o.h.MayDecide() {
+	if !o.h.Rules().HasWholeValues() || !o.h.MayDecide() {
 		return decodePayload(o.codec, what, f.result, into)
 	}
 	o.parkAt(what, decodeMessage(o.codec, what, f.result, into))
@@ -90,14 +90,14 @@ func (f *future) readMessage(what string, into any) error {
 // refusesMisfit is called before the handler of an update. It reports whether it has refused the update.
 func (o *Orchestration) refusesMisfit(u *engine.Update, what string, t reflect.Type) bool {
 	o.parkAtLoss(what, u.Input, t)
-	if o.hasOldRules() || o.h.Quiet() && !o.h.HasWholeValues() {
+	if o.hasOldRules() || o.h.Quiet() && !o.h.Rules().HasWholeValues() {
 		return false
 	}
 	_, err := o.tryMessage("input of "+what, u.Input, t)
 	if err != nil && o.h.Quiet() {
 		o.parkAt("input of "+what, err)
 	} else if err != nil {
-		o.h.RefuseUpdate(u, FailureOf(o.codec, NonRetryable(err)))
+		o.h.Updates().RefuseUpdate(u, FailureOf(o.codec, NonRetryable(err)))
 	}
 	return err != nil
 }
@@ -151,7 +151,7 @@ func (u update) refuseLoss(o *Orchestration, t reflect.Type) {
 	if o.hasOldRules() {
 		return
 	}
-	o.h.ScreenUpdates(u.name, func(input history.Payload) (history.Payload, *history.Failure) {
+	o.h.Updates().ScreenUpdates(u.name, func(input history.Payload) (history.Payload, *history.Failure) {
 		err := o.messageLoss(u.what(), input, t, fields.NonEmpty)
 		if !dropsField(err) {
 			return nil, nil

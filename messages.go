@@ -52,7 +52,7 @@ func (e event) receive(o *Orchestration, dataType reflect.Type) *future {
 		return f
 	}
 	f.expect(e.name, func() {
-		f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
+		f.arrival = o.h.Inbox().Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
 		f.skipMisfits("data of ", dataType)
 	})
 	return f
@@ -86,7 +86,7 @@ func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
 		return data, false, next.f.err
 	}
 	listen(next.f)
-	if o.h.Poll(next.f.arrival); !next.f.done || !next.f.take() {
+	if o.h.Inbox().Poll(next.f.arrival); !next.f.done || !next.f.take() {
 		next.Cancel(o)
 		return data, false, nil
 	}
@@ -242,10 +242,10 @@ func (u update) receive(o *Orchestration, inType reflect.Type) *future {
 	if f.done { // the scope is canceled
 		return f
 	}
-	o.h.AcceptUpdates(u.name)
+	o.h.Updates().AcceptUpdates(u.name)
 	u.refuseLoss(o, inType)
 	f.expect(u.name, func() {
-		f.arrival = o.h.ReceiveUpdate(u.name, func(p *engine.Promise) {
+		f.arrival = o.h.Updates().ReceiveUpdate(u.name, func(p *engine.Promise) {
 			f.value = p.Update()
 			f.settle(p.Result, nil)
 		})

@@ -12,7 +12,7 @@ var errNoRoom = &CanceledError{Reason: "its turn had no room for it"}
 func (r *running) unlessRefused(decide, refused func()) {
 	decided := false
 	defer func() {
-		if !decided && r.h.IsRefusing() && r.h.Corrected(patches.RefusedCallEnds) {
+		if !decided && r.h.IsRefusing() && r.h.Rules().Corrected(patches.RefusedCallEnds) {
 			refused()
 		}
 	}()

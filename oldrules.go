@@ -21,7 +21,7 @@ import (
 //
 // This file has the functions that only those rules need. Where they merely leave something out, the code asks hasOldRules.
 
-func (r *running) hasOldRules() bool { return r.h.HasOldRules() }
+func (r *running) hasOldRules() bool { return r.h.Rules().HasOldRules() }
 
 func init() {
 	internalapi.BeginUnderOldRules = func(r any) { r.(*Registry).edition = 0 }
@@ -35,7 +35,7 @@ func init() {
 // storedSelect is oldruns.Select.
 func (o *Orchestration) storedSelect(cases []Awaitable) (int, error) {
 	first, err := o.race(cases)
-	if err != nil && o.h.Corrected(patches.SelectReportsCancellation) {
+	if err != nil && o.h.Rules().Corrected(patches.SelectReportsCancellation) {
 		return -1, err
 	}
 	return first, nil
@@ -102,7 +102,7 @@ func (o *Orchestration) oldTimeout(d time.Duration, f, timer *future) error {
 // oldIsDone is [Future.Done] under the old rules.
 func (f *future) oldIsDone() bool {
 	if !f.done && f.arrival != nil {
-		f.o.h.Refresh(f.arrival)
+		f.o.h.Inbox().Refresh(f.arrival)
 	}
 	if f.done {
 		f.read()
@@ -113,7 +113,7 @@ func (f *future) oldIsDone() bool {
 // oldWait is [WaitGroup.Wait] under the old rules.
 func (w *WaitGroup) oldWait(o *Orchestration) error {
 	err := o.waitUntil(waits, func() bool { return len(w.running) == 0 })
-	if err != nil && w.cleansUp() && o.h.Corrected(patches.WaitsForCleanup) {
+	if err != nil && w.cleansUp() && o.h.Rules().Corrected(patches.WaitsForCleanup) {
 		o.wait(func() bool { return !w.cleansUp() })
 	}
 	return err

@@ -23,7 +23,7 @@ func decodeValue(s codecs.Scope, what string, p history.Payload, v any) error {
 	}
 	old := false
 	err := oneof.Guard(v, func() bool { old = true; return true }, decode)
-	if err != nil || !old || !h.MayDecide() || h.Corrected(patches.DecodesOneofs) {
+	if err != nil || !old || !h.MayDecide() || h.Rules().Corrected(patches.DecodesOneofs) {
 		return err
 	}
 	reflect.ValueOf(v).Elem().SetZero()

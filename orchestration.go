@@ -95,7 +95,7 @@ type running struct {
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
-	h.BeginEdition(r.edition)
+	h.Rules().BeginEdition(r.edition)
 	started := h.Started()
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
@@ -125,7 +125,7 @@ func (o *Orchestration) InstanceID() InstanceID { return o.h.Self().Instance }
 // ExecutionID returns the ID of this execution. An instance that continues as new gets a
 // new one.
 func (o *Orchestration) ExecutionID() history.ExecutionID {
-	o.h.CommitBeforeLocal() // it may become an idempotency key, as may new IDs and random numbers
+	o.h.Locals().CommitBeforeLocal() // it may become an idempotency key, as may new IDs and random numbers
 	return o.h.Self().Execution
 }
 
@@ -260,7 +260,7 @@ func (o *Orchestration) waitUntil(at stage, ready func() bool) error {
 
 // Tags returns a copy of the instance's tags, including changes that the orchestrator has
 // made. It is the same on replay.
-func (o *Orchestration) Tags() map[string]string { return maps.Clone(o.h.Tags()) }
+func (o *Orchestration) Tags() map[string]string { return maps.Clone(o.h.Tags().All()) }
 
 // SetTag sets a tag of the instance. Clients see it as soon as the orchestrator waits.
 // Tags stay when the orchestration continues as new. All names and values of an instance
@@ -270,11 +270,11 @@ func (o *Orchestration) SetTag(name, value string) error {
 	if err := checkTagNames(o, map[string]string{name: value}); err != nil {
 		return err
 	}
-	return o.h.SetTag(name, value)
+	return o.h.Tags().Set(name, value)
 }
 
 // DeleteTag deletes a tag of the instance, if it exists.
-func (o *Orchestration) DeleteTag(name string) { o.h.DeleteTag(name) }
+func (o *Orchestration) DeleteTag(name string) { o.h.Tags().Delete(name) }
 
 // Patched reports whether to run the new code of a change. It returns true if the
 // execution gets here for the first time with the new code, and false if it had passed
@@ -293,14 +293,14 @@ func (o *Orchestration) DeleteTag(name string) { o.h.DeleteTag(name) }
 // panics.
 func (o *Orchestration) Patched(patch string) bool {
 	checkPatch("ask for a patch", patch)
-	return o.h.Patched(patch)
+	return o.h.Rules().Patched(patch)
 }
 
 // DeprecatePatch replaces [Orchestration.Patched] when the old code is gone. Executions
 // that recorded the patch can still be replayed, and new ones do not record it.
 func (o *Orchestration) DeprecatePatch(patch string) {
 	checkPatch("deprecate a patch", patch)
-	o.h.DeprecatePatch(patch)
+	o.h.Rules().DeprecatePatch(patch)
 }
 
 func checkPatch(what, patch string) {
@@ -313,11 +313,11 @@ func checkPatch(what, patch string) {
 func (o *Orchestration) NewID() string {
 	o.h.RefuseReadOnly("make an ID")
 	o.ids++
-	o.h.CommitBeforeLocal()
-	seed := o.h.IDSeed()
+	o.h.Locals().CommitBeforeLocal()
+	seed := o.h.Keys().IDSeed()
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(seed[:], o.ids))
 	id := uuid(sum[:16], 8) // version 8: custom format
-	o.h.NoteNewID(id)
+	o.h.Keys().NoteNewID(id)
 	return id
 }
 
@@ -340,9 +340,9 @@ type guarded struct {
 
 func (g *guarded) Uint64() uint64 {
 	g.h.RefuseReadOnly("draw a random number")
-	g.h.CommitBeforeLocal()
+	g.h.Locals().CommitBeforeLocal()
 	if e := g.h.Self().Execution; g.source == nil || g.of != e {
-		g.source, g.of = rand.NewChaCha8(g.h.IDSeed()), e
+		g.source, g.of = rand.NewChaCha8(g.h.Keys().IDSeed()), e
 	}
 	return g.source.Uint64()
 }

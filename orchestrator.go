@@ -77,11 +77,11 @@ func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 		if err == nil && o.continues && !o.hasOldRules() { // the old rules fail below, and undo nothing
 			err = errNotReturned
 		}
-		if err != nil && o.succeeded && len(o.kept) > 0 && h.Corrected(patches.UndoesAfterSuccess) {
+		if err != nil && o.succeeded && len(o.kept) > 0 && h.Rules().Corrected(patches.UndoesAfterSuccess) {
 			engine.CallUser(func() { err = o.undoKept(err) })
 		} else if err != nil {
 			err = o.withKept(err)
-		} else if o.continues && h.Corrected(patches.MustReturn) {
+		} else if o.continues && h.Rules().Corrected(patches.MustReturn) {
 			err = errNotReturned
 		}
 		if err != nil {
@@ -140,7 +140,7 @@ func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts 
 	hadRun := false // an attempt has got the ID; one that found it taken must not replace that run
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
-		o.h.Recall(child, recorded)
+		o.h.InputChecks().Recall(child, recorded)
 		compareInput(o, child, inType)
 		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
 			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet
@@ -335,7 +335,7 @@ func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOpt
 	}
 	if o.continues = true; !o.hasOldRules() {
 		o.root.continued = true
-		o.h.StopHandlers()
+		o.h.Updates().StopHandlers()
 	}
 	return next
 }

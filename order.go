@@ -69,7 +69,7 @@ func stopListening(futures ...*future) {
 		case !f.done:
 			f.o.h.Cancel(f.arrival, "")
 			f.arrival = nil
-		case f.o.h.Return(f.arrival, engine.LostRace):
+		case f.o.h.Inbox().Return(f.arrival, engine.LostRace):
 			f.reopen()
 		}
 	}
@@ -82,7 +82,7 @@ func (f *future) reopen() { f.done, f.result, f.value, f.arrival = false, nil, n
 func (f *future) take() bool {
 	switch {
 	case f.message == nil || f.err != nil || f.seen:
-	case f.o.h.Take(f.arrival):
+	case f.o.h.Inbox().Take(f.arrival):
 		f.seen = true
 		f.o.scope.remove(f)
 		f.o.accept(f.o.branch(), acceptedMessage{what: f.what, update: !f.data})
@@ -97,7 +97,7 @@ func (f *future) take() bool {
 func (f *future) tryTake() bool {
 	h := f.o.h
 	if h.ReadOnly() || !h.MayDecide() {
-		return f.done || f.message != nil && h.ReadOnly() && h.HasWaiting(f.message.name, !f.data)
+		return f.done || f.message != nil && h.ReadOnly() && h.Inbox().HasWaiting(f.message.name, !f.data)
 	}
 	if !f.aborted && (f.message == nil || f.seen) {
 		f.o.branch().hearsOfTimer(f.fired)
@@ -120,10 +120,10 @@ func (f *future) tryTake() bool {
 	for {
 		switch {
 		case f.done:
-		case f.data && asked == nil && (f.message.looksUntil == h.Waits() || h.IsOvertaken(f.arrival)):
-			h.Poll(f.arrival)
+		case f.data && asked == nil && (f.message.looksUntil == h.Waits() || h.Inbox().IsOvertaken(f.arrival)):
+			h.Inbox().Poll(f.arrival)
 		default:
-			h.Deliver(f.arrival)
+			h.Inbox().Deliver(f.arrival)
 		}
 		if f.done && f.o.branch().scope.expiredBefore(f) {
 			return false
@@ -170,7 +170,7 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 		}
 		if f := futures[winner]; f.message != nil && !f.seen && f.arrival.Position() != yieldedAt {
 			yieldedAt = f.arrival.Position()
-			o.h.YieldToOlder(f.arrival)
+			o.h.Inbox().YieldToOlder(f.arrival)
 		} else if f.take() {
 			f.see()
 			for _, other := range futures {
@@ -184,7 +184,7 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 // missesOvertaken reports whether one of the futures is about to get an event that has come before an outcome. A wait that
 // compares them must not end before that.
 func (o *Orchestration) missesOvertaken(futures []*future) bool {
-	return o.h.MayWait() && slices.ContainsFunc(futures, func(f *future) bool { return !f.done && o.h.IsOvertaken(f.arrival) })
+	return o.h.MayWait() && slices.ContainsFunc(futures, func(f *future) bool { return !f.done && o.h.Inbox().IsOvertaken(f.arrival) })
 }
 
 // onePerName returns the first future for each message. Only that can win.

@@ -146,7 +146,7 @@ func (o *Orchestration) WithoutPlace(fn func()) {
 		fn()
 		return
 	}
-	o.h.WithoutPlace(fn)
+	o.h.Place().WithoutPlace(fn)
 }
 
 // DeclareQueue makes nodes and Go workers tell the cluster the limits of the queue. The newest release that runs wins,

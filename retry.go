@@ -270,7 +270,7 @@ func (a *attempts) ended(p *engine.Promise) {
 // timeLeft returns how long the attempts after the first may still take, if that is limited. A rewind or a fork gives
 // them the whole time again.
 func (a *attempts) timeLeft() (left time.Duration, limited bool) {
-	if a.total == 0 || !a.o.h.Corrected(patches.LimitsAllAttempts) {
+	if a.total == 0 || !a.o.h.Rules().Corrected(patches.LimitsAllAttempts) {
 		return 0, false
 	}
 	now := a.o.h.Now()
@@ -327,7 +327,7 @@ func (next whatNext) atMostOnce(o *Orchestration) whatNext {
 	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
 		wait, again := next(attempt, f, err)
 		if again && f.Type == history.FailureTimeout && !f.NotBegun() {
-			again = !o.h.Corrected(patches.TimeoutEndsRetries)
+			again = !o.h.Rules().Corrected(patches.TimeoutEndsRetries)
 		}
 		return wait, again
 	}

@@ -116,7 +116,7 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 	if refused := s.refusal(o); refused != nil {
 		return Future[Out]{refused}
 	}
-	o.h.CommitBeforeLocal()
+	o.h.Locals().CommitBeforeLocal()
 	f := startStep(o, s, do, in)
 	input := keepInput(f.f, in)
 	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
@@ -130,7 +130,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 	if refused := s.refusal(o); refused != nil {
 		return Future[Out]{refused}
 	}
-	o.h.CommitBeforeLocal()
+	o.h.Locals().CommitBeforeLocal()
 	f := startStep(o, s, do, in)
 	input := keepInput(f.f, in)
 	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
@@ -233,9 +233,9 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	if o.h.ParksInsteadOfUndo(panicked) {
 		return
 	}
-	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Corrected(patches.UndoesAfterPanic)
+	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Rules().Corrected(patches.UndoesAfterPanic)
 	if panicked == nil && !goesOn {
-		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Corrected(patches.UndoesAfterBrokenError) {
+		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Rules().Corrected(patches.UndoesAfterBrokenError) {
 			*err = broken
 		}
 	}
@@ -421,7 +421,7 @@ func undone(o *Orchestration, step sagaStep) (err error) {
 			err = &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()}
 		}
 	}()
-	o.h.CommitBeforeLocal()
+	o.h.Locals().CommitBeforeLocal()
 	return searchable(step.undo(o))
 }
 
@@ -429,7 +429,7 @@ func undone(o *Orchestration, step sagaStep) (err error) {
 func (f *future) mayHaveActed() bool {
 	byError := f.seemsToHaveActed()
 	byAttempts := f.trail.unclear || byError && !f.trail.harmless()
-	if byAttempts != byError && f.o.h.Corrected(patches.UndoesByAttempts) {
+	if byAttempts != byError && f.o.h.Rules().Corrected(patches.UndoesByAttempts) {
 		return byAttempts
 	}
 	return byError
@@ -448,7 +448,7 @@ func (f *future) seemsToHaveActed() bool {
 	if f.allOrNothing {
 		byEffect = errors.Is(remote, ErrOutcomeUnknown)
 	}
-	if byEffect != byError && f.o.h.Corrected(patches.UndoesByEffect) {
+	if byEffect != byError && f.o.h.Rules().Corrected(patches.UndoesByEffect) {
 		return byEffect
 	}
 	return byError

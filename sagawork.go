@@ -35,7 +35,7 @@ func (s *Saga) isStraggler() bool {
 // refusal returns the future of a step that the saga refuses because it has failed, or nil. Under the old rules, a coroutine
 // may use the saga again after its undo.
 func (s *Saga) refusal(o *Orchestration) *future {
-	if !s.isStraggler() || o.Canceled() != nil || s.failure.undo.scope.exited && o.hasOldRules() || !o.h.Corrected(patches.UndoRefusesSteps) {
+	if !s.isStraggler() || o.Canceled() != nil || s.failure.undo.scope.exited && o.hasOldRules() || !o.h.Rules().Corrected(patches.UndoRefusesSteps) {
 		return nil
 	}
 	f := o.newFuture("step", s.failure.err)
@@ -46,7 +46,7 @@ func (s *Saga) refusal(o *Orchestration) *future {
 // undoStragglers undoes what coroutines have added to sagas after their undo. err is that of the orchestrator.
 func (o *Orchestration) undoStragglers(err error) {
 	for _, s := range o.straggling {
-		if s.failure != nil && s.hasStragglers() && (!o.hasOldRules() || err != nil && !IsContinueAsNew(searchable(err))) && o.h.Corrected(patches.UndoRefusesSteps) {
+		if s.failure != nil && s.hasStragglers() && (!o.hasOldRules() || err != nil && !IsContinueAsNew(searchable(err))) && o.h.Rules().Corrected(patches.UndoRefusesSteps) {
 			o.notUndone = errors.Join(o.notUndone, o.Shielded(s.compensate))
 		}
 	}
@@ -67,7 +67,7 @@ func (o *Orchestration) pauseHandlers() (resume func()) {
 	if o.hasOldRules() || o.branch() != &o.main {
 		return func() {}
 	}
-	return o.h.PauseHandlers()
+	return o.h.Updates().PauseHandlers()
 }
 
 // finish waits for the pending steps of a saga that has succeeded.

@@ -22,7 +22,7 @@ func (s *Section) run(fn func(*Section) error) error {
 		}
 	}()
 	unfinished := history.StepToCheck{Step: "the " + s.entered.what, TaskID: s.id(), Cause: history.Unfinished}
-	release, returned := o.h.KeepForForcedEnd(unfinished), false
+	release, returned := o.h.Checklist().KeepForForcedEnd(unfinished), false
 	defer func() {
 		if release(); !returned && s.scope.calls > 0 { // it panics
 			o.askForCheck(unfinished, nil)
@@ -67,7 +67,7 @@ func (s *Section) scopeOfCall() (o *Orchestration, shield *scope) {
 			return s.o.in(s.scope), nil
 		}
 		return s.o, nil
-	case s.scope != nil || s.o.scope.err != nil && s.o.h.Corrected(patches.ShieldsSectionCalls):
+	case s.scope != nil || s.o.scope.err != nil && s.o.h.Rules().Corrected(patches.ShieldsSectionCalls):
 		return s.o.in(inner), nil
 	}
 	return s.o, inner
@@ -75,7 +75,7 @@ func (s *Section) scopeOfCall() (o *Orchestration, shield *scope) {
 
 // moveToShield lets a call escape the cancellation of its scope if it can, and reports that; see [Section.scopeOfCall].
 func (f *future) moveToShield() bool {
-	if f.shield == nil || f.shield.err != nil || !f.o.h.Corrected(patches.ShieldsSectionCalls) {
+	if f.shield == nil || f.shield.err != nil || !f.o.h.Rules().Corrected(patches.ShieldsSectionCalls) {
 		return false
 	}
 	f.o.scope.remove(f)

@@ -67,7 +67,7 @@ func (o *Orchestration) awaitNoSection(within time.Duration) (inTime bool) {
 	o.sectionLine = append(o.sectionLine, me)
 	defer func() { o.sectionLine = slices.DeleteFunc(o.sectionLine, func(b *branch) bool { return b == me }) }()
 	defer me.queue()()
-	defer o.h.SetStopAside()()
+	defer o.h.InputChecks().SetStopAside()()
 	for until := o.h.Now().Add(cmp.Or(within, FinishLimit)); ; until = o.sectionLeft.Add(FinishLimit) {
 		inTime = true
 		timer := o.h.CreateNamedTimer(history.SectionWaitTimer, until, func(*engine.Promise) { inTime = false })

@@ -9,15 +9,15 @@ import (
 
 // decodeForKey lets the key of a step follow from the value of its input, if the codec may encode that differently each time.
 func decodeForKey(from Sender, decision history.Body, in reflect.Type) {
-	if o, ok := from.(*Orchestration); ok && o.registry.codec != JSON && o.h.DerivesKeys() {
-		o.h.CompareInput(decision, comparerOf(o, in))
+	if o, ok := from.(*Orchestration); ok && o.registry.codec != JSON && o.h.Keys().DerivesKeys() {
+		o.h.KeptSteps().CompareInput(decision, comparerOf(o, in))
 	}
 }
 
 func init() {
 	internalapi.NewKey = func(orchestration any, request []byte) string {
 		o := orchestration.(*Orchestration)
-		if key, ok := o.h.NewKey(request, comparerOf(o, reflect.TypeFor[Raw]())); ok {
+		if key, ok := o.h.Keys().NewKey(request, comparerOf(o, reflect.TypeFor[Raw]())); ok {
 			return uuid(key[:], 8)
 		}
 		return o.NewID()

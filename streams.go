@@ -109,7 +109,7 @@ func (s Stream[T]) Publish(o *Orchestration, item T) error {
 		return err
 	}
 	p := history.Published{Stream: s.name, Value: payload}
-	if !o.h.MayRepeat() || !o.h.RepeatsItem(p, comparerOf(o, reflect.TypeFor[T]())) {
+	if !o.h.KeptSteps().MayRepeat() || !o.h.RepeatsItem(p, comparerOf(o, reflect.TypeFor[T]())) {
 		o.h.Publish(p)
 	}
 	return nil

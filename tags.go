@@ -26,12 +26,12 @@ func InheritTags(names ...string) RegistryOption {
 // future, so call it before you wait again.
 //
 // Orchestrations send such tags with [InheritTags], and clients with an interceptor. They are the same on replay.
-func (o *Orchestration) MessageTags() map[string]string { return maps.Clone(o.h.MessageTags()) }
+func (o *Orchestration) MessageTags() map[string]string { return maps.Clone(o.h.Tags().MessageTags()) }
 
 // inherit returns the tags of [InheritTags] together with own, which count more; nil if there are none.
 func (o *Orchestration) inherit(own map[string]string) (all map[string]string) {
 	for _, name := range o.registry.inherited {
-		if value, ok := o.h.Tags()[name]; ok {
+		if value, ok := o.h.Tags().All()[name]; ok {
 			if all == nil {
 				all = make(map[string]string)
 			}
@@ -48,7 +48,7 @@ func (o *Orchestration) inherit(own map[string]string) (all map[string]string) {
 // checkTagNames refuses a tag of an instance that looks like a setting, and is none.
 func checkTagNames(from Sender, tags map[string]string) error {
 	err := decision.CheckInstanceTags(tags)
-	if o, ok := from.(*Orchestration); ok && err != nil && !o.h.Corrected(patches.RefusesUnknownTags) {
+	if o, ok := from.(*Orchestration); ok && err != nil && !o.h.Rules().Corrected(patches.RefusesUnknownTags) {
 		return nil
 	}
 	return err
@@ -62,7 +62,7 @@ func tagEvent(from Sender, sent *history.EventSent) error {
 	}
 	tags := o.inherit(nil)
 	if err := history.ValidateMessageTags(tags); err != nil {
-		if o.h.Corrected(patches.RefusesLargeTags) {
+		if o.h.Rules().Corrected(patches.RefusesLargeTags) {
 			return err
 		}
 	} else {

@@ -30,7 +30,7 @@ type check struct {
 
 // askForCheck names a step. namedBy is an error that does so, too, or nil.
 func (r *running) askForCheck(step history.StepToCheck, namedBy error) *check {
-	c := &check{StepToCheck: step, withdraw: r.h.AskForCheck(step), by: r.branch()}
+	c := &check{StepToCheck: step, withdraw: r.h.Checklist().AskForCheck(step), by: r.branch()}
 	if namedBy != nil {
 		c.namedBy = []error{namedBy}
 	}

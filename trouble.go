@@ -80,7 +80,7 @@ func isForeign(e CodedError) (foreign bool) {
 
 // retriesLocalTrouble makes the orchestration itself follow [history.DefaultRetry].
 func (a *attempts) retriesLocalTrouble(attempt int, f *history.Failure, err error) (backOff, bool) {
-	if !f.IsTrouble() || !a.o.h.Corrected(patches.RetriesLocalTrouble) {
+	if !f.IsTrouble() || !a.o.h.Rules().Corrected(patches.RetriesLocalTrouble) {
 		return backOff{}, false
 	}
 	return Retries{policy: history.DefaultRetry}.inCode(a.o)(attempt, f, err)
@@ -127,7 +127,7 @@ func (a *attempts) awaitRepair(policy *history.RetryPolicy, repaired func(*engin
 		}
 	}
 	task := &history.TaskScheduled{Name: a.about.Name, Retry: policy}
-	a.o.h.Unlist(task) // the attempts may have acted, and not this task
+	a.o.h.Checklist().Unlist(task) // the attempts may have acted, and not this task
 	if a.unencoded {
 		task.Retry, a.unencoded = history.AwaitOperator, false
 	}

@@ -18,7 +18,7 @@ type arrivals struct {
 	keptBytes int64     // their payload, with their starts
 	piles     piles
 	// unread has the promises whose callbacks have run, while the code has not looked at what
-	// they received; see [Handle.Read]. They are in arrival order.
+	// they received; see [Inbox.Read]. They are in arrival order.
 	unread      []*Promise
 	unreadBytes int64 // like keptBytes
 	// awaited are the queues that have waits. There may be many queues without one.
@@ -40,15 +40,15 @@ type queue struct {
 	// they wait to be received.
 	check    ReadOnlyHandler
 	handle   func(*Update)
-	closed   bool      // see [Handle.RemoveHandler]
-	deadline time.Time // see [Handle.HandleUpdatesUntil]
+	closed   bool      // see [Updates.RemoveHandler]
+	deadline time.Time // see [Updates.HandleUpdatesUntil]
 }
 
 // arrival is an event or an update that has arrived.
 type arrival interface {
 	order() int      // its number in arrival order
 	position() int   // see [Handle.Position]
-	startBytes() int // see [Execution.startBytes]
+	startBytes() int // see [Inbox.startBytes]
 	arrivedAt() time.Time
 	input() history.Payload
 	tags() map[string]string
@@ -97,23 +97,23 @@ func (q *queue) setWaiting(all []*Promise) {
 
 // deliver gives what arrived to the handler or to the oldest wait, or keeps it for the
 // next wait.
-func (x *Execution) deliver(q *queue, a arrival) {
-	if !x.handOver(q, a) {
+func (ib *Inbox) deliver(q *queue, a arrival) {
+	if !ib.handOver(q, a) {
 		q.keep(a)
 	}
 }
 
 // handOver gives what arrived to the handler or to the oldest wait. It returns false if
 // there is neither.
-func (x *Execution) handOver(q *queue, a arrival) bool {
+func (ib *Inbox) handOver(q *queue, a arrival) bool {
 	switch {
-	case x.goesToHandler(q, a.arrivedAt()):
-		x.settleWith(x.handlerPromise(q), a)
+	case ib.x.updates.goesToHandler(q, a.arrivedAt()):
+		ib.settleWith(ib.x.updates.handlerPromise(q), a)
 	case len(q.waiting) > 0:
 		p := q.waiting[0]
 		q.waiting[0] = nil
 		q.setWaiting(q.waiting[1:])
-		x.settleWith(p, a)
+		ib.settleWith(p, a)
 	default:
 		return false
 	}
@@ -121,28 +121,28 @@ func (x *Execution) handOver(q *queue, a arrival) bool {
 }
 
 // settleWith settles a promise with what arrived.
-func (x *Execution) settleWith(p *Promise, a arrival) {
+func (ib *Inbox) settleWith(p *Promise, a arrival) {
 	p.got, p.Result = a, a.input()
 	p.queue.undelivered++
-	x.settled = append(x.settled, p)
+	ib.x.settled = append(ib.x.settled, p)
 }
 
 // dropIfEmpty deletes an empty queue of events, because code may use each name only once.
 // Queues of updates stay: they are the names that the code accepts.
-func (x *Execution) dropIfEmpty(q *queue) {
-	if q.arrivals == &x.events && len(q.arrived) == 0 && len(q.waiting) == 0 && q.undelivered == 0 {
+func (ib *Inbox) dropIfEmpty(q *queue) {
+	if q.arrivals == &ib.events && len(q.arrived) == 0 && len(q.waiting) == 0 && q.undelivered == 0 {
 		delete(q.arrivals.queues, q.key)
 	}
 }
 
 // receive gives a wait the oldest arrival of the queue, or lets it wait.
-func (x *Execution) receive(q *queue, p *Promise) {
+func (ib *Inbox) receive(q *queue, p *Promise) {
 	p.queue = q
 	if len(q.arrived) == 0 {
 		q.setWaiting(append(q.waiting, p))
 		return
 	}
-	x.settleWith(p, q.takeOldest())
+	ib.settleWith(p, q.takeOldest())
 }
 
 // takeOldest removes and returns the oldest arrival of the queue.
@@ -166,39 +166,39 @@ func (q *queue) remove(a arrival) {
 // cancelReceive ends a wait. If the wait has received something that the code has not
 // seen, the next wait of the queue gets that, and hands its own arrival to the one after
 // it, and so on. What remains at the end waits in front of the queue.
-func (x *Execution) cancelReceive(p *Promise) {
+func (ib *Inbox) cancelReceive(p *Promise) {
 	q := p.queue
 	if q == nil {
 		return // it was never queued
 	}
-	i := slices.Index(x.settled, p)
+	i := slices.Index(ib.x.settled, p)
 	if i < 0 {
 		if at := slices.Index(q.waiting, p); at >= 0 {
 			q.setWaiting(slices.Delete(q.waiting, at, at+1))
-			x.dropIfEmpty(q)
+			ib.dropIfEmpty(q)
 		}
 		return
 	}
-	x.settled = slices.Delete(x.settled, i, i+1)
+	ib.x.settled = slices.Delete(ib.x.settled, i, i+1)
 	q.undelivered--
 	a := p.got
-	for _, behind := range x.settled[i:] {
+	for _, behind := range ib.x.settled[i:] {
 		if behind.queue == q {
 			behind.got, a = a, behind.got
 			behind.Result = behind.got.input()
 		}
 	}
-	if !x.handOver(q, a) {
+	if !ib.handOver(q, a) {
 		q.keep(a)
 	}
 }
 
 // received notes that the callback of a promise runs. Handlers of updates look at once.
-func (x *Execution) received(p *Promise) {
+func (ib *Inbox) received(p *Promise) {
 	q := p.queue
 	q.undelivered--
-	x.dropIfEmpty(q)
-	if p.forHandler(x) {
+	ib.dropIfEmpty(q)
+	if p.forHandler(ib.x) {
 		return
 	}
 	p.unread, q.arrivals.unread = true, slices.Insert(q.arrivals.unread, p.unreadIndex(), p)
@@ -221,8 +221,8 @@ func (p *Promise) dropUnread() {
 // Read notes that the code looks at what the promise of an event or an update has received.
 // What it never looks at goes to the next execution if the instance continues as new. Read
 // returns false if the code has looked at it before, or if a query looks.
-func (h *Handle) Read(p *Promise) bool {
-	if h.x.readOnly || !p.unread { // replay does not repeat queries
+func (ib *Inbox) Read(p *Promise) bool {
+	if ib.x.readOnly || !p.unread { // replay does not repeat queries
 		return false
 	}
 	p.dropUnread()
@@ -242,16 +242,16 @@ const (
 // Return gives back what the promise of an event or an update has received, so that the next
 // wait gets it. It returns false, and does nothing, if the code has looked at it. patch is
 // [LostRace] or [CanceledWait].
-func (h *Handle) Return(p *Promise, patch string) bool {
-	if !p.unread || !h.Corrected(patch) || h.x.unwinding {
+func (ib *Inbox) Return(p *Promise, patch string) bool {
+	if !p.unread || !ib.x.rules.Corrected(patch) || ib.x.unwinding {
 		return false
 	}
 	p.dropUnread()
 	if u, ok := p.got.(*Update); ok {
-		h.x.updates.open = slices.DeleteFunc(h.x.updates.open, func(other *Update) bool { return other == u })
+		ib.x.updates.open = slices.DeleteFunc(ib.x.updates.open, func(other *Update) bool { return other == u })
 	}
 	q := p.queue.arrivals.queue(p.queue.key) // the old one may have been dropped
-	if !h.x.handOver(q, p.got) {
+	if !ib.handOver(q, p.got) {
 		q.keep(p.got)
 	}
 	return true

@@ -48,8 +48,8 @@ func (all *arrivals) heaviest() []*queue {
 }
 
 // backlog returns [history.Episode].Backlog.
-func (x *Execution) backlog() (names []history.Untaken) {
-	events, updates := &x.events, &x.updates.arrivals
+func (ib *Inbox) backlog() (names []history.Untaken) {
+	events, updates := &ib.events, &ib.x.updates.arrivals
 	total := events.weight() + updates.weight()
 	if total <= history.MaxUntaken*messageWeight {
 		return nil

@@ -18,7 +18,7 @@ func (h *Handle) AsBranch(branch any, fn func()) {
 func (h *Handle) Branch() any { return h.x.current.purpose.branch }
 
 // MayWait reports whether the running code may wait. An update handler must not.
-func (h *Handle) MayWait() bool { return !h.x.inHandler }
+func (h *Handle) MayWait() bool { return !h.x.updates.inHandler }
 
 // yielder is a coroutine in [Handle.Yield].
 type yielder struct {
@@ -44,10 +44,10 @@ func (x *Execution) endYield() bool {
 }
 
 // BeginEnd says that the function of the orchestrator has returned. From now on, a coroutine that panics ends alone,
-// and panicked hears of it. It also calls [Handle.StopHandlers].
+// and panicked hears of it. It also calls [Updates.StopHandlers].
 func (h *Handle) BeginEnd(panicked func(*CoroutinePanic)) {
 	h.x.endPanicked = panicked
-	h.StopHandlers()
+	h.x.updates.StopHandlers()
 }
 
 // TakeBackEnd undoes [Handle.BeginEnd].

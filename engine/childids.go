@@ -61,17 +61,17 @@ func (c *childIDs) takeRemoved(id history.InstanceID) bool {
 
 // chooseID gives the child a generated instance ID if it has none. On replay the history says whether it got a
 // kept ID. Its input cannot say that: the codec may have another key by now.
-func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
+func (ks *Keys) chooseID(child *history.SubOrchestrationInstanceCreated) {
 	if child.Instance != "" {
 		return
 	}
-	x, c := h.x, &h.x.childIDs
+	x, c := ks.x, &ks.children
 	var id history.InstanceID
 	if r := x.replay; r.active && r.cursor < len(r.recorded) {
 		recorded, _ := history.IntentOf(r.recorded[r.cursor].Body)
 		id = recorded.Target
-	} else if h.MayRepeat() {
-		if d := h.findKept(child, func(id history.InstanceID) bool { return c.unused[id] }); d != nil {
+	} else if ks.x.kept.MayRepeat() {
+		if d := ks.x.kept.findKept(child, func(id history.InstanceID) bool { return c.unused[id] }); d != nil {
 			id = d.Intent.Target
 		}
 	}
@@ -79,8 +79,8 @@ func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
 	case c.unused[id]:
 		delete(c.unused, id)
 		child.Instance = id
-	case !x.keys.ids.IsZero():
-		x.nameChild(child)
+	case !x.keys.steps.ids.IsZero():
+		x.keys.nameChild(child)
 	case x.replay.active:
 		child.Instance = c.fresh(x.self.Execution, x.nextID)
 	default:

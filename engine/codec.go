@@ -61,7 +61,7 @@ func (x *Execution) endCodecLog() {
 
 func (x *Execution) decideNote(note history.Body) {
 	x.decide(note)
-	x.shiftKeys(note)
+	x.kept.shiftKeys(note)
 }
 
 func isCodecNote(e history.Event) bool {

@@ -27,7 +27,7 @@ type coroutine struct {
 
 	purpose purpose
 	panic   runningPanic
-	// unlisted is set from [Handle.Unlist] until the decision.
+	// unlisted is set from [Checklist.Unlist] until the decision.
 	unlisted *history.TaskScheduled
 }
 
@@ -95,7 +95,7 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 		return c.ended
 	})
 	x.current.panic.endCleanup() // their sagas would undo steps
-	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Corrected(patches.CoroutinesEnd) {
+	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.x.rules.Corrected(patches.CoroutinesEnd) {
 		return
 	}
 	h.BeginEnd(panicked)
@@ -141,7 +141,7 @@ func (x *Execution) runCoroutines() bool {
 		progress = true
 		x.resumeCoroutine(c)
 		if c.ended && len(x.place.back) > 0 {
-			(&Handle{x}).letGo(c)
+			x.place.letGo(c)
 		}
 		ended = ended || c.ended
 	}
@@ -160,7 +160,7 @@ func (x *Execution) resumeCoroutine(c *coroutine) {
 	}
 	defer func() { x.current = &x.main }() // also if the coroutine calls Goexit
 	_, waiting := c.next()
-	for x.pause.active { // the program pauses with it
+	for x.locals.pause.active { // the program pauses with it
 		x.current = &x.main
 		x.block()
 		x.current = c
@@ -202,7 +202,7 @@ func (x *Execution) isDeadlocked() bool {
 	if x.endPanicked != nil { // updates are not handled any more
 		updates = x.updates.arrivals.awaitedNames()
 	}
-	return len(x.pending) == 0 && len(x.settled) == 0 && len(x.events.awaitedNames()) == 0 && len(updates) == 0
+	return len(x.pending) == 0 && len(x.settled) == 0 && len(x.inbox.events.awaitedNames()) == 0 && len(updates) == 0
 }
 
 // maxWaitSites limits how many coroutines the text of a deadlock lists.

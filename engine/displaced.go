@@ -17,7 +17,7 @@ const maxAlike = 64
 type displaced struct {
 	groups map[stepGroup]*displacedInputs
 	bytes  int64
-	// wholeBytes counts the inputs of [Execution.needsWhole].
+	// wholeBytes counts the inputs of [InputChecks.needsWhole].
 	wholeBytes int
 	lists      receivedLists
 }

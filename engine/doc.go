@@ -8,6 +8,10 @@
 // the time of the OrchestratorStarted event that begins it. The user's code runs as a
 // coroutine (iter.Pull), so the engine knows exactly when it waits for something durable.
 //
+// The code gets a [Handle], which makes decisions and waits. Other subjects have parts of their own, which the handle
+// returns: [Inbox], [Updates], [Locals], [Keys], [InputChecks], [KeptSteps], [Checklist], [Tags], [Rules] and [Place].
+// The handle's rule about goroutines holds for them, too.
+//
 // Live execution and replay use the same loop. [Execution.Replay] feeds the recorded
 // episodes and compares each decision of the code with the recorded one. [Execution.Run]
 // feeds new events and collects the decisions. The code resumes after each event, so the

@@ -10,24 +10,24 @@ import (
 
 // runEpisode applies the events of one episode in order, and runs the code after each.
 func (x *Execution) runEpisode(arrived []history.Event) {
-	x.applied, x.tracedEvents, x.denied, x.handed = 0, nil, nil, handed{}
+	x.applied, x.inbox.traced, x.denied, x.handed = 0, nil, nil, handed{}
 	x.weighCarried()
-	x.childIDs.noteRewinds(arrived)
-	x.noteRewoundTimes(arrived)
-	x.noteSeeds(arrived)
+	x.keys.children.noteRewinds(arrived)
+	x.kept.noteRewoundTimes(arrived)
+	x.keys.noteSeeds(arrived)
 	x.keepLists(arrived)
-	eventsGone := x.noteOvertaken(arrived)
+	eventsGone := x.inbox.noteOvertaken(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
-	defer x.countRecordedStarts(x.position)
-	if x.endLook(arrived) {
+	defer x.inbox.countRecordedStarts(x.position)
+	if x.inbox.endLook(arrived) {
 		return
 	}
-	if x.pause.fetched = nil; x.pause.active {
-		x.endPause(arrived)
+	if x.locals.pause.fetched = nil; x.locals.pause.active {
+		x.locals.endPause(arrived)
 	}
 	for _, e := range arrived[x.applied:] {
-		if x.err != nil || x.ended || x.pause.active && !isUnnoticed(e) {
+		if x.err != nil || x.ended || x.locals.pause.active && !isUnnoticed(e) {
 			return
 		}
 		x.applied++
@@ -35,7 +35,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 		x.handed = handed{}
 		x.apply(e)
 		wakes := len(x.settled) > 0 || eventsGone && e.Body.Kind() == history.KindExecutionRewound
-		if x.next != nil && wakes && !x.pause.active {
+		if x.next != nil && wakes && !x.locals.pause.active {
 			x.resume()
 		}
 	}
@@ -60,13 +60,13 @@ func (x *Execution) apply(e history.Event) {
 			note := x.readNote(e)
 			p.Repeated, p.FromOutside = len(note.Strays) > 0, note.FromOutside
 		}
-		x.noteOldKey(b.TaskID, e)
+		x.keys.noteOldKey(b.TaskID, e)
 		x.settle(b.TaskID, activityPromise, b.Result, nil)
 	case *history.TaskFailed:
 		if p := x.pending[b.TaskID]; p != nil {
 			p.Progress = b.Progress
 		}
-		x.noteOldKey(b.TaskID, e)
+		x.keys.noteOldKey(b.TaskID, e)
 		x.settle(b.TaskID, activityPromise, nil, orUnknown(b.Failure, "activity"))
 	case *history.SubOrchestrationInstanceCompleted:
 		x.childEnded(e, b.TaskID, b.Result, nil)
@@ -84,18 +84,18 @@ func (x *Execution) apply(e history.Event) {
 	case *history.TimerFired:
 		x.timerFired(b)
 	case *history.EventRaised:
-		x.raise(b, e.Time, x.startBytes(e))
+		x.inbox.raise(b, e.Time, x.inbox.startBytes(e))
 	case *history.ExecutionCancelRequested:
 		x.cancelRequested(b)
 	case *history.UpdateRequested:
-		x.updateRequested(b, x.startBytes(e))
+		x.updates.updateRequested(b, x.inbox.startBytes(e))
 	case *history.ExecutionRewound:
 		// The code does not notice it: only outcomes that it has not seen come again.
 		x.rewound = x.now
-		x.dropRefusedUpdates(e)
+		x.updates.dropRefusedUpdates(e)
 		if b.Fork != "" {
 			x.self.Instance, x.self.Execution = b.Fork, b.Execution
-			x.forkKeys()
+			x.keys.forkKeys()
 		}
 	case *history.ExecutionTerminated:
 		x.complete(&history.ExecutionCompleted{Status: history.Terminated, Result: b.Reason})
@@ -160,7 +160,7 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 		x.replay.cursor++
 	} else {
 		x.annotate(&e)
-		x.nameBuild(&e)
+		x.inputs.nameBuild(&e)
 		x.decided = append(x.decided, e)
 		x.growth.add(len(history.PayloadOf(body)) + len(e.Extra))
 	}
@@ -178,7 +178,7 @@ func (x *Execution) finish(end *history.ExecutionCompleted) {
 	if !x.recordOverrun() {
 		return
 	}
-	if end = x.overrun.replace(end); x.failOpenUpdates(end.Status) {
+	if end = x.overrun.replace(end); x.updates.failOpenUpdates(end.Status) {
 		x.complete(end)
 	}
 }

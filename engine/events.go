@@ -8,6 +8,22 @@ import (
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
+// Inbox matches the external events that arrive with the waits of the code, in their order. It also knows which
+// messages the code has skipped or has not seen, and what of them goes to the next execution.
+type Inbox struct {
+	x *Execution
+	// events has the external events and the waits for them.
+	events    arrivals
+	overtaken overtaken
+	// skips has the events and updates that waits have skipped.
+	skips skips
+	// traced are the events with a trace that the code has seen in this episode.
+	traced []history.TakenEvent
+}
+
+// Inbox returns the part of the execution that has its events.
+func (h *Handle) Inbox() *Inbox { return &h.x.inbox }
+
 // arrivedEvent is an external event with its arrival time and its number in arrival order.
 type arrivedEvent struct {
 	*history.EventRaised
@@ -41,7 +57,7 @@ func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, ev
 	if h.checkUse("send an event"); h.x.unwinding {
 		return
 	}
-	h.Patched(patches.StartsAndSends) // stored histories have this marker
+	h.x.rules.Patched(patches.StartsAndSends) // stored histories have this marker
 	child.Detached = true
 	h.x.prepare(child)
 	event.Instance = child.Instance
@@ -54,41 +70,41 @@ func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, ev
 // Receive waits for the next external event of a name. This is not a decision: the order
 // of events and waits determines which wait gets which event. The callback runs as in
 // [Handle.Schedule], even if the event has arrived before.
-func (h *Handle) Receive(name string, settled func(*Promise)) *Promise {
-	h.checkUse("wait for an event")
-	p := &Promise{kind: eventPromise, settled: settled, waitsBefore: h.x.waits}
-	if !h.x.unwinding {
-		q := h.x.events.queue(history.EventName(name))
+func (ib *Inbox) Receive(name string, settled func(*Promise)) *Promise {
+	ib.x.handle.checkUse("wait for an event")
+	p := &Promise{kind: eventPromise, settled: settled, waitsBefore: ib.x.waits}
+	if !ib.x.unwinding {
+		q := ib.events.queue(history.EventName(name))
 		q.name = name
-		h.x.receive(q, p)
+		ib.receive(q, p)
 	}
 	return p
 }
 
 // raise handles an external event that arrived.
-func (x *Execution) raise(b *history.EventRaised, at time.Time, startBytes int) {
+func (ib *Inbox) raise(b *history.EventRaised, at time.Time, startBytes int) {
 	name := history.EventName(b.Name)
-	e := arrivedEvent{b, at, x.events.total, x.position, x.overtaken.rank(name, x.position), startBytes}
-	x.events.total++
-	x.deliver(x.events.queue(name), e)
+	e := arrivedEvent{b, at, ib.events.total, ib.x.position, ib.overtaken.rank(name, ib.x.position), startBytes}
+	ib.events.total++
+	ib.deliver(ib.events.queue(name), e)
 }
 
 // noteTraced records that the code is about to see the event of a promise, if the event
 // has a trace.
-func (x *Execution) noteTraced(p *Promise) {
+func (ib *Inbox) noteTraced(p *Promise) {
 	if e := p.got.(arrivedEvent); e.Trace.Parent != "" {
-		x.tracedEvents = append(x.tracedEvents, history.TakenEvent{Number: e.number, Name: e.Name, Arrived: e.at, Trace: e.Trace})
+		ib.traced = append(ib.traced, history.TakenEvent{Number: e.number, Name: e.Name, Arrived: e.at, Trace: e.Trace})
 	}
 }
 
 // unreadEvents returns [history.Episode].Unread, OldestUnread and Left.
-func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents) {
-	if x.ended {
+func (ib *Inbox) unreadEvents() (int, []history.Untaken, *history.LeftEvents) {
+	if ib.x.ended {
 		return 0, nil, nil
 	}
-	listed := min(len(x.events.unread), history.MaxUntaken)
+	listed := min(len(ib.events.unread), history.MaxUntaken)
 	var got []arrival
-	for _, promises := range [][]*Promise{x.events.unread[:listed], x.settled} {
+	for _, promises := range [][]*Promise{ib.events.unread[:listed], ib.x.settled} {
 		for _, p := range promises {
 			if p.kind == eventPromise {
 				got = append(got, p.got)
@@ -96,7 +112,7 @@ func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents)
 		}
 	}
 	slices.SortFunc(got, byOrder)
-	unread, kept := len(got)+len(x.events.unread)-listed, x.events.kept
+	unread, kept := len(got)+len(ib.events.unread)-listed, ib.events.kept
 	if unread+len(kept) == 0 {
 		return 0, nil, nil
 	}
@@ -109,24 +125,24 @@ func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents)
 }
 
 // unseenEvents returns the events that the code has not seen at its end. arrived are those of the last episode.
-func (x *Execution) unseenEvents(arrived []history.Event) []arrival {
-	return append(x.unseen(&x.events), x.eventsBehindEnd(arrived)...)
+func (ib *Inbox) unseenEvents(arrived []history.Event) []arrival {
+	return append(ib.unseen(&ib.events), ib.eventsBehindEnd(arrived)...)
 }
 
 // eventsBehindEnd returns the events that the last episode records, but has not applied.
-func (x *Execution) eventsBehindEnd(arrived []history.Event) (left []arrival) {
-	for _, e := range arrived[x.applied:x.eventsStayFrom(arrived)] {
+func (ib *Inbox) eventsBehindEnd(arrived []history.Event) (left []arrival) {
+	for _, e := range arrived[ib.x.applied:ib.eventsStayFrom(arrived)] {
 		if b, ok := e.Body.(*history.EventRaised); ok {
-			left = append(left, arrivedEvent{EventRaised: b, at: e.Time, start: x.startBytes(e)})
+			left = append(left, arrivedEvent{EventRaised: b, at: e.Time, start: ib.startBytes(e)})
 		}
 	}
 	return left
 }
 
 // carriedEvents returns the events that the next execution gets.
-func (x *Execution) carriedEvents(arrived []history.Event) []*history.EventRaised {
+func (ib *Inbox) carriedEvents(arrived []history.Event) []*history.EventRaised {
 	out := []*history.EventRaised{}
-	for _, a := range x.unseenEvents(arrived) {
+	for _, a := range ib.unseenEvents(arrived) {
 		out = append(out, a.(arrivedEvent).EventRaised)
 	}
 	return out

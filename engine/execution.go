@@ -35,6 +35,19 @@ type Execution struct {
 	identity Identity
 	started  *history.ExecutionStarted
 	self     Identity // see [Handle.Self]
+	handle   Handle   // what the code gets
+
+	// The parts. Each owns the state of one subject, and points back to the execution.
+	inbox     Inbox
+	updates   Updates
+	locals    Locals
+	keys      Keys
+	inputs    InputChecks
+	kept      KeptSteps
+	checklist Checklist
+	tags      Tags
+	rules     Rules
+	place     Place
 
 	// next runs the user's code until it waits or ends. It is nil before ExecutionStarted
 	// has arrived, and after the code has ended.
@@ -74,20 +87,8 @@ type Execution struct {
 	rewound time.Time // see [Handle.RewoundAt]
 	// nextID is the ID of the next decision.
 	nextID int32
-	// childIDs generates the instance IDs of children.
-	childIDs childIDs
-	// keys derives the keys of steps.
-	keys stepKeys
-	// kept has the decisions from before a rewind.
-	kept keptDecisions
 	// notes is for the notes of decisions.
 	notes notes
-	// recall gives a step its recorded input.
-	recall recall
-	held   heldInputs
-	// build and displaced are for comparing inputs on replay.
-	build     build
-	displaced displaced
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.
@@ -96,29 +97,12 @@ type Execution struct {
 	settled []*Promise
 	// waits counts how often [Handle.Wait] could not return.
 	waits int
-	// events has the external events and the waits for them.
-	events    arrivals
-	overtaken overtaken
 	// codec has the errors of the codec.
-	codec codecs.Log
-	// skips has the events and updates that waits have skipped.
-	skips skips
-	// tracedEvents are the events with a trace that the code has seen in this episode.
-	tracedEvents []history.TakenEvent
-	// locals runs local activities.
-	locals   LocalRunner
-	pause    pause
-	approval localApproval
-	handed   handed
-	growth   growth
+	codec  codecs.Log
+	handed handed
+	growth growth
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
-	// toCheck has the steps that a person must check, oldest first.
-	toCheck stepList
-	// inForce has the steps that sagas would undo.
-	inForce stepList
-	// place is what it knows of its place in a queue.
-	place placeState
 	// continueAsNew is how the execution ends if the code continues as new; nil: it does
 	// not.
 	continueAsNew *history.ExecutionCompleted
@@ -133,26 +117,10 @@ type Execution struct {
 	publishedBytes int
 	// status is the custom status; nil if the code has set none.
 	status history.Payload
-	// tags are the tags of the instance; nil if the code has not changed them.
-	tags map[string]string
-	// messageTags are those of [Handle.MessageTags].
-	messageTags map[string]string
 	// queries has the query handlers by name. readOnly is true while a query handler or an
 	// update check runs.
 	queries  map[string]ReadOnlyHandler
 	readOnly bool
-	// updates has the updates that callers asked for. inHandler is true while an update
-	// handler runs.
-	updates   updates
-	inHandler bool
-	// patches has the answers that the code got from [Handle.Patched].
-	patches map[string]bool
-	// edition is the version of the rules that the history records; 0: it has the old rules.
-	edition int
-	// wholeValues is that of [Handle.HasWholeValues].
-	wholeValues bool
-	// level is the format level of the cluster.
-	level int
 	// denied has the steps for which [Handle.Recorded] said false in this episode, with nextID at that time.
 	denied map[Step]int32
 
@@ -211,7 +179,11 @@ type replay struct {
 
 // New returns an execution that has not started.
 func New(program Program, identity Identity) *Execution {
-	return &Execution{program: program, identity: identity, pending: make(map[int32]*Promise), foreign: foreignUses{uses: make(chan *foreignUse, 1)}}
+	x := &Execution{program: program, identity: identity, pending: make(map[int32]*Promise), foreign: foreignUses{uses: make(chan *foreignUse, 1)}}
+	x.handle.x = x
+	x.inbox.x, x.updates.x, x.locals.x, x.keys.x, x.inputs.x = x, x, x, x, x
+	x.kept.x, x.checklist.x, x.tags.x, x.rules.x, x.place.x = x, x, x, x, x
+	return x
 }
 
 // Replay feeds recorded episodes, starting with the first. Later calls continue with the
@@ -292,16 +264,16 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	case len(arrived) == 0 || !isOrchestratorStarted(arrived[0]):
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
-	x.decided, x.jitter, x.kept.repeats, x.growth.bytes = nil, nil, nil, 0
+	x.decided, x.jitter, x.kept.decisions.repeats, x.growth.bytes = nil, nil, nil, 0
 	first, oldPosition := x.historyEvents == 0, x.position
 	x.runEpisode(arrived)
-	upToLocal := x.pause.upToLocal
-	x.refusal, x.pause.upToLocal, x.pause.noteBytes, x.pause.localTime = "", nil, 0, 0
+	upToLocal := x.locals.pause.upToLocal
+	x.refusal, x.locals.pause.upToLocal, x.locals.pause.noteBytes, x.locals.pause.localTime = "", nil, 0, 0
 	if x.err != nil {
-		return x.saveLocal(upToLocal, arrived)
+		return x.locals.saveLocal(upToLocal, arrived)
 	}
 	episode := x.episodeSoFar()
-	episode.Unrecorded = x.unrecorded(arrived)
+	episode.Unrecorded = x.updates.unrecorded(arrived)
 	episode.Guarded = first && !x.notes.acted
 	x.published, x.publishedBytes = nil, 0
 	if !episode.Empty(arrived) {
@@ -312,25 +284,25 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		}
 	}
 	if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
-		x.carry(&episode, arrived)
+		x.inbox.carry(&episode, arrived)
 	} else if end != nil {
-		left := x.unseenEvents(arrived)
+		left := x.inbox.unseenEvents(arrived)
 		episode.Buffered, episode.Untaken = len(left), untaken(left)
 	}
-	episode.Unseen = x.unseenIn(episode, arrived, oldPosition)
+	episode.Unseen = x.inbox.unseenIn(episode, arrived, oldPosition)
 	episode.UnseenResults = x.unseenResults(arrived)
 	x.decided = nil // their payloads would stay until the next episode
 	return episode, nil
 }
 
 func (x *Execution) episodeSoFar() history.Episode {
-	unread, oldestUnread, left := x.unreadEvents()
+	unread, oldestUnread, left := x.inbox.unreadEvents()
 	return history.Episode{
-		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
-		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
-		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.listed(x.level), Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
-		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.backlog(),
-		ToCheck: x.toCheck.some(true), InForce: x.inForce.some(false), NextLocal: x.approval.next, Unseen: x.unseenSoFar(),
+		Decided: x.decided, CustomStatus: x.status, Tags: x.tags.own, Awaits: x.inbox.events.awaitedNames(), Buffered: len(x.inbox.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.inbox.events.kept, x.updates.arrivals.kept),
+		Updates: x.updates.handledUpdates(), Taken: x.inbox.traced, Refused: x.refused, Retries: x.pendingRetries(),
+		Compared: len(x.kept.decisions.groups) > 0, Repeats: x.kept.decisions.repeats, Skipped: x.inbox.skips.listed(x.rules.level), Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
+		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left, Backlog: x.inbox.backlog(),
+		ToCheck: x.checklist.toCheck.some(true), InForce: x.checklist.inForce.some(false), NextLocal: x.locals.approval.next, Unseen: x.inbox.unseenSoFar(),
 	}
 }
 
@@ -338,7 +310,9 @@ func (x *Execution) episodeSoFar() history.Episode {
 func (x *Execution) Pending() int { return len(x.pending) }
 
 // BufferedBytes returns the payload of the events and updates that no wait has taken.
-func (x *Execution) BufferedBytes() int64 { return x.events.keptBytes + x.updates.arrivals.keptBytes }
+func (x *Execution) BufferedBytes() int64 {
+	return x.inbox.events.keptBytes + x.updates.arrivals.keptBytes
+}
 
 // Ended reports whether the execution has ended or was closed.
 func (x *Execution) Ended() bool { return x.ended }

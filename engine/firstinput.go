@@ -34,7 +34,7 @@ type FirstInput struct {
 type recall struct {
 	decision history.Body
 	input    *FirstInput
-	stop     func() // see [Handle.StopAtNewStep]
+	stop     func() // see [InputChecks.StopAtNewStep]
 	// These go into the note of the next decision.
 	large  bool
 	begins *history.LocalNote
@@ -48,12 +48,12 @@ const (
 )
 
 // FirstInputOf is called before a call begins. It returns nil unless the call repeats, or is a step of a saga.
-func (h *Handle) FirstInputOf(name string, repeats bool, keys *envelope.Keys, steady bool) *FirstInput {
-	step := h.x.current.purpose.does
+func (ic *InputChecks) FirstInputOf(name string, repeats bool, keys *envelope.Keys, steady bool) *FirstInput {
+	step := ic.x.current.purpose.does
 	if step == nil && !repeats {
 		return nil
 	}
-	in := &FirstInput{x: h.x, name: name, keys: keys, steady: steady, inSaga: step != nil}
+	in := &FirstInput{x: ic.x, name: name, keys: keys, steady: steady, inSaga: step != nil}
 	if step != nil {
 		step.Input = in
 	}
@@ -61,47 +61,47 @@ func (h *Handle) FirstInputOf(name string, repeats bool, keys *envelope.Keys, st
 }
 
 // Recall says that the next decision is an attempt of the call. It gets the first input, if that is known.
-func (h *Handle) Recall(decision history.Body, in *FirstInput) {
+func (ic *InputChecks) Recall(decision history.Body, in *FirstInput) {
 	if in != nil {
-		h.x.recall.decision, h.x.recall.input = decision, in
+		ic.recall.decision, ic.recall.input = decision, in
 		in.giveTo(decision)
 	}
 }
 
-// SetStopAside keeps the function of [Handle.StopAtNewStep] from other coroutines while the code waits before its step.
-func (h *Handle) SetStopAside() (restore func()) {
-	stop := h.x.recall.stop
-	h.x.recall.stop = nil
-	return func() { h.x.recall.stop = stop }
+// SetStopAside keeps the function of [InputChecks.StopAtNewStep] from other coroutines while the code waits before its step.
+func (ic *InputChecks) SetStopAside() (restore func()) {
+	stop := ic.recall.stop
+	ic.recall.stop = nil
+	return func() { ic.recall.stop = stop }
 }
 
 // StopAtNewStep calls stop, which must not return, if the next step is beyond the history. nil takes that back.
-func (h *Handle) StopAtNewStep(stop func()) { h.x.recall.stop = stop }
+func (ic *InputChecks) StopAtNewStep(stop func()) { ic.recall.stop = stop }
 
 // StopForLostInput parks the execution until a program computes the input with which the call has run.
-func (h *Handle) StopForLostInput(in *FirstInput) {
-	h.x.fail(&history.NondeterminismError{
-		EventIndex: h.x.historyEvents,
+func (ic *InputChecks) StopForLostInput(in *FirstInput) {
+	ic.x.fail(&history.NondeterminismError{
+		EventIndex: ic.x.historyEvents,
 		Recorded:   fmt.Sprintf("%q began with another input, which is too large for a replay to get; run the release that began it", in.name),
 		Decided:    "a retry or an undo with the input of this release",
 		Site:       cmp.Or(callSite(), endOfProgram),
 	})
-	h.x.blockForever()
+	ic.x.blockForever()
 }
 
 // checkNewStep is called before a step beyond the history. It does not return if that would get a wrong input.
-func (h *Handle) checkNewStep(in *FirstInput) {
-	if stop := h.x.recall.stop; stop != nil {
+func (ic *InputChecks) checkNewStep(in *FirstInput) {
+	if stop := ic.recall.stop; stop != nil {
 		stop()
 	}
 	if in != nil && in.Lost {
-		h.StopForLostInput(in)
+		ic.StopForLostInput(in)
 	}
 }
 
 // recallInput is called before each decision. kept is the decision from before a rewind that it repeats, or nil.
-func (h *Handle) recallInput(body history.Body, kept *keptDecision) {
-	r, replay := &h.x.recall, &h.x.replay
+func (ic *InputChecks) recallInput(body history.Body, kept *keptDecision) {
+	r, replay := &ic.recall, &ic.x.replay
 	if r.stop == nil && r.decision != body || inputField(body) == nil {
 		return
 	}
@@ -110,7 +110,7 @@ func (h *Handle) recallInput(body history.Body, kept *keptDecision) {
 		in = r.input
 	}
 	if !replay.active {
-		h.checkNewStep(in)
+		ic.checkNewStep(in)
 	}
 	*r = recall{}
 	switch computed := history.PayloadOf(body); {
@@ -132,29 +132,29 @@ func (h *Handle) recallInput(body history.Body, kept *keptDecision) {
 
 // recallBegin is called before the pause of a local activity. An attempt may act and leave no trace, so the pause says
 // with which input it begins.
-func (x *Execution) recallBegin(task *LocalTask) {
+func (ic *InputChecks) recallBegin(task *LocalTask) {
 	in := task.First
 	switch {
 	case in == nil || in.noted:
-	case x.replay.active:
-		if note := x.noteAt(x.replay.cursor).Begins; note != nil {
+	case ic.x.replay.active:
+		if note := ic.x.noteAt(ic.x.replay.cursor).Begins; note != nil {
 			in.takeLocal(task, note)
-			in.noted, x.recall.stop = true, nil
+			in.noted, ic.recall.stop = true, nil
 		}
 	default:
 		note := &history.LocalNote{Input: task.Input}
 		if !in.inSaga || len(task.Input) > maxNotedInputBytes {
 			note.Digest, note.Input, _ = task.recordedInput()
 		}
-		in.noted, x.recall.begins = true, note
+		in.noted, ic.recall.begins = true, note
 	}
 }
 
 // recallRun is called when a local attempt has its decision. That has the input, too, in case no pause has.
-func (x *Execution) recallRun(task *LocalTask) {
-	x.recall.stop = nil
-	if in := task.First; in != nil && !in.noted && x.replay.active && task.commitsFirst && task.Attempt == 1 {
-		if note := x.noteAt(x.replay.cursor - 1).Local; note != nil {
+func (ic *InputChecks) recallRun(task *LocalTask) {
+	ic.recall.stop = nil
+	if in := task.First; in != nil && !in.noted && ic.x.replay.active && task.commitsFirst && task.Attempt == 1 {
+		if note := ic.x.noteAt(ic.x.replay.cursor - 1).Local; note != nil {
 			in.takeLocal(task, note)
 		}
 	}
@@ -173,7 +173,7 @@ func (in *FirstInput) take(recorded, computed history.Payload) {
 	if !bytes.Equal(recorded, computed) && !bytes.Equal(in.keys.OpenIfPossible(recorded), in.keys.OpenIfPossible(computed)) {
 		var saga *heldInputs // other calls free their input when they end
 		if in.inSaga {
-			saga = &in.x.held
+			saga = &in.x.inputs.held
 		}
 		in.Differs, in.held = true, saga.hold(in.name, recorded)
 	}

@@ -95,7 +95,7 @@ func (h *Handle) endFullTurn(patch string) {
 		x.blockForever()
 	}
 	before := x.handed.before + x.handed.now
-	h.pauseWith(patch)
+	h.x.locals.pauseWith(patch)
 	x.handed.before = before
 }
 

@@ -115,7 +115,7 @@ func TestUpdatesThatFitAloneDoNotPause(t *testing.T) {
 		arrived = append(arrived, history.Event{ID: history.NoID, Body: &history.UpdateRequested{Name: "u"}})
 	}
 	x := afterReplay(t, func(h *Handle) (history.Payload, *history.Failure) {
-		h.HandleUpdates("u", func(*Update) { scheduleWith(h, input); scheduleWith(h, input) })
+		h.Updates().HandleUpdates("u", func(*Update) { scheduleWith(h, input); scheduleWith(h, input) })
 		h.Wait(func() bool { return false })
 		return nil, nil
 	}, nil)
@@ -158,8 +158,8 @@ func TestStepBehindAFullTurn(t *testing.T) {
 	intent, _ := history.IntentOf(&history.TaskScheduled{Name: "a"})
 	past, episodes := turnsOf(t, fanOut(3, 12<<20, func(h *Handle, p history.Payload) {
 		task := &history.TaskScheduled{Name: "a", Input: p}
-		if h.MayRepeat() {
-			h.CompareInput(task, sameStart{})
+		if h.KeptSteps().MayRepeat() {
+			h.KeptSteps().CompareInput(task, sameStart{})
 		}
 		h.Schedule(task, nil)
 	}), history.KeptDecision{Intent: intent, Input: []byte{0}})

@@ -61,9 +61,9 @@ func randomProgram(seed uint64, skip int) Program {
 			case len(open) == 0:
 				c.SetCustomStatus(history.Payload(fmt.Sprint("status ", r.IntN(9))))
 				if name := fmt.Sprint("tag ", len(said)%3); len(said)%2 == 0 {
-					c.SetTag(name, said)
+					c.x.tags.Set(name, said)
 				} else {
-					c.DeleteTag(name)
+					c.x.tags.Delete(name)
 				}
 			case choice < 7:
 				said += c.await(open[r.IntN(len(open))]) + ";"
@@ -306,10 +306,10 @@ func TestWork(t *testing.T) {
 	for i := range 1000 {
 		arrive(letters, &history.EventRaised{Name: fmt.Sprint("reply ", i)})
 	}
-	if got := letters.events.awaitedNames(); !slices.Equal(got, []string{"reply 1000"}) || len(letters.events.awaited) != 1 {
-		t.Errorf("it waits for %q, and each episode looks at %d names", got, len(letters.events.awaited))
+	if got := letters.inbox.events.awaitedNames(); !slices.Equal(got, []string{"reply 1000"}) || len(letters.inbox.events.awaited) != 1 {
+		t.Errorf("it waits for %q, and each episode looks at %d names", got, len(letters.inbox.events.awaited))
 	}
-	if n := len(letters.events.queues); n != 1 {
+	if n := len(letters.inbox.events.queues); n != 1 {
 		t.Errorf("%d queues are kept, for 1 name that is waited for", n)
 	}
 
@@ -384,7 +384,7 @@ func TestQueuesAreDropped(t *testing.T) {
 	var got []string
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
 		receive := func(name string, and func()) *Promise {
-			return h.Receive(name, func(p *Promise) { got = append(got, name+string(p.Result)); and() })
+			return h.Inbox().Receive(name, func(p *Promise) { got = append(got, name+string(p.Result)); and() })
 		}
 		nothing := func() {}
 		h.Cancel(receive("never", nothing), "nobody sends it")
@@ -412,7 +412,7 @@ func TestQueuesAreDropped(t *testing.T) {
 	if _, err := x.Run(events); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"go on", "a1", "a2"}; !slices.Equal(got, want) || len(x.events.queues) != 0 || len(x.events.kept) != 0 {
-		t.Errorf("the code got %q, want %q; %d queues and %d events are kept", got, want, len(x.events.queues), len(x.events.kept))
+	if want := []string{"go on", "a1", "a2"}; !slices.Equal(got, want) || len(x.inbox.events.queues) != 0 || len(x.inbox.events.kept) != 0 {
+		t.Errorf("the code got %q, want %q; %d queues and %d events are kept", got, want, len(x.inbox.events.queues), len(x.inbox.events.kept))
 	}
 }

@@ -153,7 +153,7 @@ func (h *Handle) CreateNamedTimer(name string, fireAt time.Time, settled func(*P
 func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
 	h.keepDenial(child)
 	h.makeRoom(child)
-	h.chooseID(child)
+	h.x.keys.chooseID(child)
 	return h.start(child, &Promise{kind: childPromise, settled: settled})
 }
 
@@ -163,7 +163,7 @@ func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
 	child.Detached = true
 	h.keepDenial(child)
 	h.makeRoom(child)
-	h.chooseID(child)
+	h.x.keys.chooseID(child)
 	if h.checkUse("start something"); !h.x.unwinding {
 		h.decide(child)
 	}
@@ -184,7 +184,7 @@ func (h *Handle) ContinueAsNew(input history.Payload, version string) {
 func (h *Handle) Cancel(p *Promise, reason string) {
 	h.checkUse("cancel")
 	if p.kind == eventPromise || p.kind == updatePromise {
-		h.x.cancelReceive(p)
+		h.x.inbox.cancelReceive(p)
 		return
 	}
 	if h.x.unwinding || h.x.pending[p.id] != p {
@@ -220,8 +220,8 @@ func (h *Handle) SetCustomStatus(status history.Payload) {
 func (h *Handle) Wait(ready func() bool) {
 	h.checkUse("wait")
 	x := h.x
-	x.keys.endFresh()
-	if x.inHandler && !x.unwinding {
+	x.keys.steps.endFresh()
+	if x.updates.inHandler && !x.unwinding {
 		if ready() {
 			return
 		}
@@ -241,7 +241,7 @@ func (h *Handle) Wait(ready func() bool) {
 			x.blockForever()
 		}
 		x.failIfForeign()
-		h.skipUnread()
+		h.x.inbox.skipUnread()
 		for len(x.settled) > 0 {
 			h.runSettled()
 		}
@@ -273,17 +273,17 @@ func (h *Handle) Wait(ready func() bool) {
 // runSettled runs the callback of the first settled promise. It returns false if that has skipped what it had received.
 func (h *Handle) runSettled() bool {
 	x := h.x
-	if h.skipSettled() {
+	if h.x.inbox.skipSettled() {
 		return false
 	}
 	p := x.settled[0]
 	x.settled[0], x.settled = nil, x.settled[1:]
 	x.work++
-	if p.kind == eventPromise && x.hasOldRules() { // otherwise Take does that
-		x.noteTraced(p)
+	if p.kind == eventPromise && x.rules.hasOldRules() { // otherwise Take does that
+		x.inbox.noteTraced(p)
 	}
 	if p.queue != nil {
-		x.received(p)
+		x.inbox.received(p)
 	}
 	x.with(p.purpose, func() { p.settled(p) })
 	return true
@@ -306,21 +306,21 @@ func (h *Handle) decide(body history.Body) int32 {
 	h.checkRoom(body)
 	h.x.prepare(body)
 	var kept *keptDecision
-	if h.MayRepeat() {
-		kept = h.noteRepeat(body)
+	if h.x.kept.MayRepeat() {
+		kept = h.x.kept.noteRepeat(body)
 	}
-	needsWhole := h.checkInput(body)
-	h.recallInput(body, kept)
-	h.x.recall.large = h.x.recall.large || needsWhole
+	needsWhole := h.x.inputs.checkInput(body)
+	h.x.inputs.recallInput(body, kept)
+	h.x.inputs.recall.large = h.x.inputs.recall.large || needsWhole
 	kept.restoreTime(inputField(body))
 	id, ok := h.x.decide(body)
 	if !ok {
 		h.x.blockForever()
 	}
-	if k := &h.x.kept; k.next == body { // not earlier: the key of the step needs them, too
+	if k := &h.x.kept.decisions; k.next == body { // not earlier: the key of the step needs them, too
 		k.next, k.inputs = nil, nil
 	}
-	h.x.shiftKeys(body)
+	h.x.kept.shiftKeys(body)
 	return id
 }
 

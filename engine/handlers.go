@@ -9,49 +9,48 @@ import (
 )
 
 // handles reports whether updates go to their handlers now.
-func (u *updates) handles() bool { return !u.stopped && u.paused == 0 }
+func (us *Updates) handles() bool { return !us.stopped && us.paused == 0 }
 
 // goesToHandler reports whether the handler of a queue now takes an update that has arrived at that time.
-func (x *Execution) goesToHandler(q *queue, arrived time.Time) bool {
-	return q.handle != nil && x.updates.handles() && (q.deadline.IsZero() || !arrived.After(q.deadline))
+func (us *Updates) goesToHandler(q *queue, arrived time.Time) bool {
+	return q.handle != nil && us.handles() && (q.deadline.IsZero() || !arrived.After(q.deadline))
 }
 
 // StopHandlers keeps all further updates from their handlers, because the output would not show them. They go to the
 // next execution, or fail at the end.
-func (h *Handle) StopHandlers() {
-	h.x.updates.stopped = true
-	h.x.keepUnhandled()
+func (us *Updates) StopHandlers() {
+	us.stopped = true
+	us.keepUnhandled()
 }
 
 // PauseHandlers lets updates wait for their handlers until resume is called.
-func (h *Handle) PauseHandlers() (resume func()) {
-	h.x.updates.paused++
-	h.x.keepUnhandled()
+func (us *Updates) PauseHandlers() (resume func()) {
+	us.paused++
+	us.keepUnhandled()
 	return func() {
-		h.x.updates.paused--
-		h.x.handleBacklog()
+		us.paused--
+		us.handleBacklog()
 	}
 }
 
 // RemoveHandler refuses the updates of a name, also those that wait, until the code asks for that name again.
 // An update that can move on to the next run waits instead.
-func (h *Handle) RemoveHandler(name string) {
-	x := h.x
-	if x.unwinding || x.updates.stopped {
+func (us *Updates) RemoveHandler(name string) {
+	if us.x.unwinding || us.stopped {
 		return
 	}
-	defer h.PauseHandlers()()
-	q := x.updateQueue(name)
+	defer us.PauseHandlers()()
+	q := us.updateQueue(name)
 	q.handle = nil
-	x.updates.setClosed(name, len(q.waiting) == 0)
+	us.setClosed(name, len(q.waiting) == 0)
 	var staying []*Update
 	for len(q.arrived) > 0 {
 		switch u := q.takeOldest().(*Update); {
-		case x.handOver(q, u):
-		case x.outlastsHandler(u):
+		case us.x.inbox.handOver(q, u):
+		case us.outlastsHandler(u):
 			staying = append(staying, u)
 		default:
-			h.reply(u, nil, handlerHasEnded(name))
+			us.reply(u, nil, handlerHasEnded(name))
 		}
 	}
 	for _, u := range staying {
@@ -61,14 +60,14 @@ func (h *Handle) RemoveHandler(name string) {
 
 // outlastsHandler reports whether an update has come with a start. The history lacks that if the code has taken the
 // update later in the same episode, so a replay looks for the refusal.
-func (x *Execution) outlastsHandler(u *Update) bool {
-	if !x.replay.active {
+func (us *Updates) outlastsHandler(u *Update) bool {
+	if !us.x.replay.active {
 		return u.start > 0
 	}
-	if x.replay.cursor == len(x.replay.recorded) {
+	if us.x.replay.cursor == len(us.x.replay.recorded) {
 		return true
 	}
-	next, ok := x.replay.recorded[x.replay.cursor].Body.(*history.UpdateCompleted)
+	next, ok := us.x.replay.recorded[us.x.replay.cursor].Body.(*history.UpdateCompleted)
 	return !ok || next.Request != u.Request || next.Failure == nil || next.Failure.Type != history.FailureNoHandler
 }
 
@@ -80,14 +79,14 @@ func handlerHasEnded(name string) *history.Failure {
 }
 
 // handleBacklog gives the updates that wait to their handlers, in the order of their arrival.
-func (x *Execution) handleBacklog() {
-	if !x.updates.handles() {
+func (us *Updates) handleBacklog() {
+	if !us.handles() {
 		return
 	}
-	x.keepUnhandled()
-	for _, a := range slices.Clone(x.updates.arrivals.kept) {
-		if q := x.updateQueue(a.(*Update).Name); x.goesToHandler(q, q.arrived[0].arrivedAt()) {
-			x.receive(q, x.handlerPromise(q))
+	us.keepUnhandled()
+	for _, a := range slices.Clone(us.arrivals.kept) {
+		if q := us.updateQueue(a.(*Update).Name); us.goesToHandler(q, q.arrived[0].arrivedAt()) {
+			us.x.inbox.receive(q, us.handlerPromise(q))
 		}
 	}
 }

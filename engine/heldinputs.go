@@ -32,7 +32,7 @@ type newestInput struct {
 }
 
 // HeldBytes returns the memory that is taken for recorded inputs which the code no longer computes.
-func (x *Execution) HeldBytes() int64 { return x.held.bytes + x.displaced.bytes }
+func (x *Execution) HeldBytes() int64 { return x.inputs.held.bytes + x.inputs.displaced.bytes }
 
 // hold copies an input, which may be a part of a page of the history. A nil s shares and counts nothing.
 func (s *heldInputs) hold(name string, input history.Payload) *heldInput {

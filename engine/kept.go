@@ -30,6 +30,15 @@ func (sameBytes) Type() any                                    { return sameByte
 func (sameBytes) Hash(p history.Payload) (uint64, bool, error) { return xxhash.Sum64(p), true, nil }
 func (sameBytes) Equal(a, b history.Payload) (bool, error)     { return bytes.Equal(a, b), nil }
 
+// KeptSteps recognizes the steps that the code repeats after a rewind, so that they get their old outcomes and keys.
+type KeptSteps struct {
+	x         *Execution
+	decisions keptDecisions
+}
+
+// KeptSteps returns the part of the execution that has its steps from before a rewind.
+func (h *Handle) KeptSteps() *KeptSteps { return &h.x.kept }
+
 // keptDecisions finds the decisions from before a rewind that the code makes again. The result goes to the leader
 // with the episode. It is not recorded, and replay does not need it.
 type keptDecisions struct {
@@ -40,7 +49,7 @@ type keptDecisions struct {
 	// repeats are those of this episode.
 	repeats []history.Repeat
 	times   clockTimes
-	// keyShift is by how much the key of a local activity is below its ID; see [Execution.shiftKeys].
+	// keyShift is by how much the key of a local activity is below its ID; see [KeptSteps.shiftKeys].
 	keyShift int32
 	// hasItems is set if items of streams are among them. again is set while the code has got nothing new; see streams.go.
 	hasItems, again bool
@@ -71,58 +80,56 @@ type keptDecision struct {
 // SetKept tells the execution the decisions that a rewind has kept, and that the recorded episodes have not
 // repeated. Later episodes say which of them they repeat; see [history.Episode].Repeats.
 func (x *Execution) SetKept(all []history.KeptDecision) {
-	x.kept.groups = make(map[history.Intent]*keptGroup)
+	x.kept.decisions.groups = make(map[history.Intent]*keptGroup)
 	byID := func(a, b history.KeptDecision) int { return cmp.Compare(a.ID, b.ID) }
 	for _, d := range slices.SortedStableFunc(slices.Values(all), byID) {
 		key := d.Intent.Group()
-		x.kept.hasItems = x.kept.hasItems || key.Kind == 0
-		if x.kept.groups[key] == nil {
-			x.kept.groups[key] = &keptGroup{byType: make(map[any]*keptIndex)}
+		x.kept.decisions.hasItems = x.kept.decisions.hasItems || key.Kind == 0
+		if x.kept.decisions.groups[key] == nil {
+			x.kept.decisions.groups[key] = &keptGroup{byType: make(map[any]*keptIndex)}
 		}
-		x.kept.groups[key].all = append(x.kept.groups[key].all, &keptDecision{KeptDecision: d})
+		x.kept.decisions.groups[key].all = append(x.kept.decisions.groups[key].all, &keptDecision{KeptDecision: d})
 	}
 }
 
 // MayRepeat reports whether the next decision may be one from before a rewind.
-func (h *Handle) MayRepeat() bool {
-	if h.x.replay.active {
-		return h.x.replaysFullTurn()
+func (kp *KeptSteps) MayRepeat() bool {
+	if kp.x.replay.active {
+		return kp.x.replaysFullTurn()
 	}
-	return len(h.x.kept.groups) > 0 && !h.x.unwinding
+	return len(kp.decisions.groups) > 0 && !kp.x.unwinding
 }
 
 // CompareInput says how to compare the input of the decision that the code is about to make. Without it, only equal
 // bytes are the same input.
-func (h *Handle) CompareInput(decision history.Body, inputs Inputs) {
-	h.x.kept.next, h.x.kept.inputs = decision, inputs
+func (kp *KeptSteps) CompareInput(decision history.Body, inputs Inputs) {
+	kp.decisions.next, kp.decisions.inputs = decision, inputs
 }
 
 // noteRepeat notes and returns the kept decision that a new one repeats, if there is one.
-func (h *Handle) noteRepeat(body history.Body) *keptDecision {
+func (kp *KeptSteps) noteRepeat(body history.Body) *keptDecision {
 	intent, ok := history.IntentOf(body)
 	if task, is := body.(*history.TaskScheduled); !ok || is && task.SinceFirst > 0 {
 		return nil // a further try belongs to the first one
 	}
-	x := h.x
-	d := h.findKept(body, func(target history.InstanceID) bool { return target == intent.Target })
+	d := kp.findKept(body, func(target history.InstanceID) bool { return target == intent.Target })
 	if d != nil {
-		d.repeated, x.keys.kept = true, d
-		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: x.nextID, Ref: d.Ref})
+		d.repeated, kp.x.keys.steps.kept = true, d
+		kp.decisions.repeats = append(kp.decisions.repeats, history.Repeat{ID: kp.x.nextID, Ref: d.Ref})
 	}
 	return d
 }
 
 // findKept returns the kept decision that is the same as a new one, or nil. fits says which targets count. If nobody
 // can tell, the step might happen twice. Then findKept stops the execution, and does not return.
-func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
+func (kp *KeptSteps) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
 	intent, _ := history.IntentOf(body)
-	return h.findSame(body, h.x.nextID, intent, history.PayloadOf(body), h.x.inputsOf(body), fits)
+	return kp.findSame(body, kp.x.nextID, intent, history.PayloadOf(body), kp.x.keys.inputsOf(body), fits)
 }
 
 // findSame is findKept for any intent and input. inputs may be nil, and so is the body of an item of a stream.
-func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, input history.Payload, inputs Inputs, fits func(history.InstanceID) bool) *keptDecision {
-	x := h.x
-	group := x.kept.groups[intent.Group()]
+func (kp *KeptSteps) findSame(body history.Body, id int32, intent history.Intent, input history.Payload, inputs Inputs, fits func(history.InstanceID) bool) *keptDecision {
+	group := kp.decisions.groups[intent.Group()]
 	if group == nil {
 		return nil
 	}
@@ -131,7 +138,7 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 		same, unreadable = group.find(inputs, input, id, fits)
 	}
 	if same == nil && unreadable == nil {
-		if same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits); same != nil {
+		if same, unreadable = group.mayHaveActed().find(undated{kp.decisions.times, inputs}, input, id, fits); same != nil {
 			same.otherTime = true
 		}
 	}
@@ -140,15 +147,15 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 		decided := "an item for that stream"
 		if body != nil {
 			format = "%q was done before the rewind, with an input that the codec cannot decode (%s); give the codec its old key, or the step a new name"
-			decided = history.Describe(history.Event{ID: x.nextID, Body: body})
+			decided = history.Describe(history.Event{ID: kp.x.nextID, Body: body})
 		}
-		x.fail(x.codec.Doubt(&history.NondeterminismError{
-			EventIndex: x.historyEvents,
+		kp.x.fail(kp.x.codec.Doubt(&history.NondeterminismError{
+			EventIndex: kp.x.historyEvents,
 			Recorded:   fmt.Sprintf(format, intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
 			Decided:    decided,
 			Site:       cmp.Or(callSite(), endOfProgram),
 		}))
-		x.blockForever()
+		kp.x.blockForever()
 	}
 	return same
 }

@@ -32,42 +32,42 @@ type localCall struct {
 }
 
 // nameLocal is called before each attempt, when the task has its ID.
-func (x *Execution) nameLocal(task *LocalTask) {
-	if x.notes.local = task; task.Attempt > 1 {
+func (kp *KeptSteps) nameLocal(task *LocalTask) {
+	if kp.x.notes.local = task; task.Attempt > 1 {
 		return
 	}
-	task.Tags = x.withUndoneKey(task.Tags)
-	execution := cmp.Or(x.childIDs.rewound, x.started.ExecutionID)
+	task.Tags = kp.x.keys.withUndoneKey(task.Tags)
+	execution := cmp.Or(kp.x.keys.children.rewound, kp.x.started.ExecutionID)
 	task.call = localCall{name: history.TaskKey(execution, task.ID)}
 	task.Key = task.call.name
-	if !x.replay.active && execution != x.identity.Execution { // the event of the rewind has not arrived yet
-		task.Key = history.TaskKey(x.identity.Execution, task.ID-x.kept.keyShift)
-	} else if x.kept.keyShift > 0 {
-		task.Key = history.TaskKey(execution, task.ID-x.kept.keyShift)
+	if !kp.x.replay.active && execution != kp.x.identity.Execution { // the event of the rewind has not arrived yet
+		task.Key = history.TaskKey(kp.x.identity.Execution, task.ID-kp.decisions.keyShift)
+	} else if kp.decisions.keyShift > 0 {
+		task.Key = history.TaskKey(execution, task.ID-kp.decisions.keyShift)
 	}
 }
 
 // shiftKeys is called for a decision. The keys of local activities do not count pauses, notes and the record of the
 // rules: an older release may have run the same episode without them, and lost it. Stored runs have handed out these keys,
 // so the count must not change. It begins again at each activity, whose key is its ID.
-func (x *Execution) shiftKeys(decided history.Body) {
+func (kp *KeptSteps) shiftKeys(decided history.Body) {
 	switch b := decided.(type) {
 	case *history.TaskScheduled:
-		x.kept.keyShift = 0
+		kp.decisions.keyShift = 0
 	case *history.PatchApplied:
 		if _, pauses := history.BeginsLocal(b); pauses || codecs.IsNote(b.Patch) || history.EditionOf(b) > 0 {
-			x.kept.keyShift++
+			kp.decisions.keyShift++
 		}
 	}
 }
 
 // keptLocal is called before an attempt runs. It returns true if it has set the outcome instead.
-func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
+func (kp *KeptSteps) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 	call := &task.call
-	if call.found == nil && h.MayRepeat() {
-		call.found = h.findLocal(task)
+	if call.found == nil && kp.MayRepeat() {
+		call.found = kp.findLocal(task)
 	}
-	h.x.keyLocal(task)
+	kp.x.keys.keyLocal(task)
 	if d := call.found; d != nil {
 		task.Key, call.settled = d.Key, nil
 		if task.First != nil && d.Intent == history.LocalIntent(task.Name, "") { // it may have an earlier time in it
@@ -79,8 +79,8 @@ func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 		}
 		events, err := history.DecodeEvents(d.Outcome)
 		if err != nil || len(events) != 1 {
-			h.x.fail(cmp.Or(err, ErrMalformed))
-			h.x.blockForever()
+			kp.x.fail(cmp.Or(err, ErrMalformed))
+			kp.x.blockForever()
 		}
 		run.Result, call.settled = history.PayloadOf(events[0].Body), history.FailureIn(events[0].Body)
 	} else if call.settled == nil {
@@ -91,9 +91,9 @@ func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 }
 
 // findLocal finds a call by its name if it has begun before the cut, and otherwise by its input.
-func (h *Handle) findLocal(task *LocalTask) *keptDecision {
+func (kp *KeptSteps) findLocal(task *LocalTask) *keptDecision {
 	find := func(mark string, input history.Payload, inputs Inputs) *keptDecision {
-		return h.findSame(&task.LocalTaskRun, task.ID, history.LocalIntent(task.Name, mark), input, inputs, func(history.InstanceID) bool { return true })
+		return kp.findSame(&task.LocalTaskRun, task.ID, history.LocalIntent(task.Name, mark), input, inputs, func(history.InstanceID) bool { return true })
 	}
 	if d := find(task.call.name, nil, nil); d != nil || task.Attempt > 1 {
 		return d
@@ -118,12 +118,12 @@ func (t *LocalTask) digestedInput(anySize bool) (digest string, input history.Pa
 }
 
 // endLocal returns the note for the decision that records an attempt, and uses up what was kept for it.
-func (x *Execution) endLocal(id int32, run *history.LocalTaskRun) *history.LocalNote {
-	task := x.notes.local
-	x.notes.local = nil
+func (kp *KeptSteps) endLocal(id int32, run *history.LocalTaskRun) *history.LocalNote {
+	task := kp.x.notes.local
+	kp.x.notes.local = nil
 	if d := task.call.found; d != nil {
 		d.repeated, task.call.found = true, nil
-		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: id, Ref: d.Ref})
+		kp.decisions.repeats = append(kp.decisions.repeats, history.Repeat{ID: id, Ref: d.Ref})
 		if d.Unclear && run.Failure != nil {
 			failure := *run.Failure
 			failure.MayHaveActed, run.Failure = true, &failure
@@ -140,19 +140,19 @@ func (x *Execution) endLocal(id int32, run *history.LocalTaskRun) *history.Local
 }
 
 // recallLocal gives the further attempts of a call what a recorded one had.
-func (x *Execution) recallLocal(recorded history.Event) {
+func (kp *KeptSteps) recallLocal(recorded history.Event) {
 	run, ok := recorded.Body.(*history.LocalTaskRun)
 	if !ok {
 		return
 	}
-	task := x.notes.local
-	if x.notes.local = nil; run.Failure == nil {
+	task := kp.x.notes.local
+	if kp.x.notes.local = nil; run.Failure == nil {
 		return
 	}
 	switch note, err := recorded.Note(); {
 	case err != nil:
-		x.fail(err)
-		x.blockForever()
+		kp.x.fail(err)
+		kp.x.blockForever()
 	case note.Local != nil:
 		if task.Key, task.call.settled = cmp.Or(note.Local.Key, task.call.name), nil; note.Local.Settled {
 			task.call.settled = run.Failure

@@ -25,17 +25,17 @@ func (h *Handle) IsHistoryLong() bool {
 	case 2*x.carriedWeight <= int64(x.historyBytes)+int64(x.historyEvents)*eventWeight:
 		return true
 	case x.readOnly || !h.MayDecide(): // nothing can be recorded
-		corrected, asked := x.patches[patches.CarriedIsNoHistory]
+		corrected, asked := x.rules.patches[patches.CarriedIsNoHistory]
 		return asked && !corrected
 	}
-	return !h.Corrected(patches.CarriedIsNoHistory)
+	return !h.x.rules.Corrected(patches.CarriedIsNoHistory)
 }
 
 // weighCarried notes how much of the history the next execution would begin with: the unread messages, and an input like
 // its own.
 func (x *Execution) weighCarried() {
 	x.carriedWeight = int64(x.inputBytes)
-	for _, all := range [...]*arrivals{&x.events, &x.updates.arrivals} {
+	for _, all := range [...]*arrivals{&x.inbox.events, &x.updates.arrivals} {
 		x.carriedWeight += all.keptBytes + all.unreadBytes + int64(len(all.kept)+len(all.unread))*eventWeight
 	}
 }

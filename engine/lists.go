@@ -41,7 +41,7 @@ type receivedList struct {
 
 // keepLists is called before each episode.
 func (x *Execution) keepLists(arrived []history.Event) {
-	lists := &x.displaced.lists
+	lists := &x.inputs.displaced.lists
 	if !x.replay.active {
 		*lists = nil
 		return

@@ -9,6 +9,17 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// Locals runs local activities inside an episode, and pauses the code where the history must be committed first.
+type Locals struct {
+	x        *Execution
+	runner   LocalRunner
+	pause    pause
+	approval localApproval
+}
+
+// Locals returns the part of the execution that runs its local activities.
+func (h *Handle) Locals() *Locals { return &h.x.locals }
+
 // LocalTask is one attempt of a local activity, which runs inside the episode while the
 // orchestrator waits.
 type LocalTask struct {
@@ -59,94 +70,92 @@ var ErrCommitFirst = errors.New("the local activity waits for a commit")
 var errNoLocalRunner = errors.New("local activities cannot run here")
 
 // SetLocalRunner sets what runs local activities in later episodes.
-func (x *Execution) SetLocalRunner(run LocalRunner) { x.locals = run }
+func (x *Execution) SetLocalRunner(run LocalRunner) { x.locals.runner = run }
 
 // RunLocal runs an attempt of a local activity and records its outcome. On replay it
 // returns the recorded outcome. It sets the task's ID at the first attempt.
-func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
-	h.checkUse("run a local activity")
-	x := h.x
-	if x.unwinding {
+func (lo *Locals) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
+	lo.x.handle.checkUse("run a local activity")
+	if lo.x.unwinding {
 		runtime.Goexit()
 	}
-	if !x.onOwnGoroutine() {
-		x.refuseForeign("reprise: an orchestrator ran a local activity on a goroutine made with the go statement; use Orchestration.Go instead")
+	if !lo.x.onOwnGoroutine() {
+		lo.x.refuseForeign("reprise: an orchestrator ran a local activity on a goroutine made with the go statement; use Orchestration.Go instead")
 	}
-	if x.parksPanic(nil) || x.err != nil {
-		x.blockForever()
+	if lo.x.parksPanic(nil) || lo.x.err != nil {
+		lo.x.blockForever()
 	}
-	h.keepDenial(&task.LocalTaskRun)
+	lo.x.handle.keepDenial(&task.LocalTaskRun)
 	if task.Attempt <= 1 {
-		task.Attempt, task.ID = 1, x.nextID
-		task.commitsFirst, x.pause.wanted = x.pause.wanted, false
+		task.Attempt, task.ID = 1, lo.x.nextID
+		task.commitsFirst, lo.pause.wanted = lo.pause.wanted, false
 	}
-	x.nameLocal(task)
-	release := h.keepLocalInForce(task)
+	lo.x.kept.nameLocal(task)
+	release := lo.x.checklist.keepLocalInForce(task)
 	defer release()
 	run := task.LocalTaskRun
 	task.Announced = false
-	ends := h.localEnds(task, &run)
+	ends := lo.localEnds(task, &run)
 	if !ends && task.ListIfRunning { // the leader has no row for it
-		release := h.KeepForForcedEnd(history.StepToCheck{Step: "activity " + strconv.Quote(task.Name), TaskID: task.ID, Cause: history.OutcomeUnknown})
+		release := lo.x.checklist.KeepForForcedEnd(history.StepToCheck{Step: "activity " + strconv.Quote(task.Name), TaskID: task.ID, Cause: history.OutcomeUnknown})
 		defer release()
 	}
-	for ; !ends; ends = h.localEnds(task, &run) {
-		x.recallBegin(task)
-		h.pauseBefore(task.Name)
-		task.commitsFirst, task.Announced = true, x.pause.committed
+	for ; !ends; ends = lo.localEnds(task, &run) {
+		lo.x.inputs.recallBegin(task)
+		lo.pauseBefore(task.Name)
+		task.commitsFirst, task.Announced = true, lo.pause.committed
 	}
-	h.decide(&run)
-	x.recallRun(task)
-	if x.replay.active {
-		run = *x.replay.recorded[x.replay.cursor-1].Body.(*history.LocalTaskRun)
-		task.Repeated = x.hasStrays(x.replay.recorded[x.replay.cursor-1])
+	lo.x.handle.decide(&run)
+	lo.x.inputs.recallRun(task)
+	if lo.x.replay.active {
+		run = *lo.x.replay.recorded[lo.x.replay.cursor-1].Body.(*history.LocalTaskRun)
+		task.Repeated = lo.x.hasStrays(lo.x.replay.recorded[lo.x.replay.cursor-1])
 	} else {
-		x.pause.noteBytes += len(x.decided[len(x.decided)-1].Extra)
+		lo.pause.noteBytes += len(lo.x.decided[len(lo.x.decided)-1].Extra)
 	}
-	task.call.triedAfter = x.childIDs.rewound
-	x.pause.fetched = nil // time has passed
-	h.afterLocal(task)
+	task.call.triedAfter = lo.x.keys.children.rewound
+	lo.pause.fetched = nil // time has passed
+	lo.afterLocal(task)
 	return run.Result, run.Failure
 }
 
 // localEnds reports whether the attempt gets its outcome in this episode.
-func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
-	if h.checkLocalInput(task); h.x.replay.active {
-		return !h.x.nextBeginsLocal(task.Name)
+func (lo *Locals) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
+	if lo.x.inputs.checkLocalInput(task); lo.x.replay.active {
+		return !lo.nextBeginsLocal(task.Name)
 	}
-	h.checkNewStep(task.First)
+	lo.x.inputs.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = true }
-	kept := h.keptLocal(task, run)
-	if !kept && (h.x.needsApproval(task) || !h.tryLocal(*task, run)) {
+	kept := lo.x.kept.keptLocal(task, run)
+	if !kept && (lo.needsApproval(task) || !lo.tryLocal(*task, run)) {
 		return false
 	}
-	h.x.kept.again = kept && h.x.kept.hasItems
+	lo.x.kept.decisions.again = kept && lo.x.kept.decisions.hasItems
 	return true
 }
 
 // nextBeginsLocal reports whether the next recorded decision is a pause before this activity.
-func (x *Execution) nextBeginsLocal(activity string) bool {
-	return x.nextIsPatch(history.LocalBegins(activity))
+func (lo *Locals) nextBeginsLocal(activity string) bool {
+	return lo.x.rules.nextIsPatch(history.LocalBegins(activity))
 }
 
 // tryLocal runs an attempt, or returns false if that must wait for a commit. If it cannot run here, tryLocal does
 // not return.
-func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
-	x := h.x
+func (lo *Locals) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	task.Uncommitted = !task.Announced
-	if task.Uncommitted && (task.commitsFirst || max(x.pause.noteBytes, x.publishedBytes) > maxNoteBytes) {
+	if task.Uncommitted && (task.commitsFirst || max(lo.pause.noteBytes, lo.x.publishedBytes) > maxNoteBytes) {
 		return false
 	}
-	h.StopIfCodecFailed() // it may have failed to compare the input with one from before a rewind
+	lo.x.handle.StopIfCodecFailed() // it may have failed to compare the input with one from before a rewind
 	err := errNoLocalRunner
-	if x.locals != nil {
-		task.Trace, task.Publish = x.started.Trace.Task(x.self.Execution, task.ID), x.publish
-		task.NoteTime = func(d time.Duration) { x.pause.localTime += d }
-		run.Result, run.Failure, err = x.locals(task)
+	if lo.runner != nil {
+		task.Trace, task.Publish = lo.x.started.Trace.Task(lo.x.self.Execution, task.ID), lo.x.publish
+		task.NoteTime = func(d time.Duration) { lo.pause.localTime += d }
+		run.Result, run.Failure, err = lo.runner(task)
 	}
 	if err != nil && !errors.Is(err, ErrCommitFirst) {
-		x.fail(err)
-		x.blockForever()
+		lo.x.fail(err)
+		lo.x.blockForever()
 	}
 	return err == nil
 }

@@ -14,18 +14,18 @@ type localApproval struct {
 
 // RequireLocalApproval says whether the leader must allow each attempt of a local activity, from the next episode on.
 func (x *Execution) RequireLocalApproval(required bool) {
-	x.approval = localApproval{required: required}
+	x.locals.approval = localApproval{required: required}
 }
 
 // needsApproval reports whether an attempt must pause first, and describes it for the leader.
-func (x *Execution) needsApproval(task *LocalTask) bool {
-	if !x.approval.required || task.Announced {
+func (lo *Locals) needsApproval(task *LocalTask) bool {
+	if !lo.approval.required || task.Announced {
 		return false
 	}
-	next := &history.NextLocal{Name: task.Name, Allowed: task.Attempt > 1 && task.call.triedAfter == x.identity.Execution}
+	next := &history.NextLocal{Name: task.Name, Allowed: task.Attempt > 1 && task.call.triedAfter == lo.x.identity.Execution}
 	if next.Digest, next.Input, _ = task.recordedInput(); task.call.found != nil {
 		next.Ref = task.call.found.Ref
 	}
-	x.approval.next = next
+	lo.approval.next = next
 	return true
 }

@@ -13,7 +13,7 @@ func keysOf(t *testing.T, steps string) (keys []string) {
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
 		for step := range strings.FieldsSeq(steps) {
 			if step == "local" {
-				h.RunLocal(&LocalTask{LocalTaskRun: history.LocalTaskRun{Name: step}})
+				h.Locals().RunLocal(&LocalTask{LocalTaskRun: history.LocalTaskRun{Name: step}})
 			} else {
 				keys = append(keys, history.TaskKey("x", h.Schedule(&history.TaskScheduled{Name: step}, nil).id))
 			}

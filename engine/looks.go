@@ -12,12 +12,12 @@ import (
 // leader acknowledges no further one until the code waits, ends, or pauses for the name again.
 
 // Poll runs the callback of the promise of an event, if there is an event for it. No other code runs meanwhile.
-func (h *Handle) Poll(p *Promise) {
-	if h.x.current.inCondition && !h.x.unwinding { // no event would wake it, and a second call would take a second event
-		h.x.cancelReceive(p)
+func (ib *Inbox) Poll(p *Promise) {
+	if ib.x.current.inCondition && !ib.x.unwinding { // no event would wake it, and a second call would take a second event
+		ib.cancelReceive(p)
 		panic("reprise: the condition of WaitUntil must not call TryReceive; call Receive before, and ask whether its future is Done")
 	}
-	for !h.x.unwinding && !h.deliverTo(p) && h.look(p.queue.key) {
+	for !ib.x.unwinding && !ib.deliverTo(p) && ib.look(p.queue.key) {
 	}
 }
 
@@ -30,27 +30,26 @@ func (x *Execution) isReady(ready func() bool) bool {
 }
 
 // Refresh is called when the code asks whether the promise of an event or an update has received something. For an event,
-// it is [Handle.Poll] until the code has had to wait. From then on, the promise gets it in the order of the inbox.
-func (h *Handle) Refresh(p *Promise) {
-	polls := p.kind == eventPromise && p.waitsBefore == h.x.waits && !h.x.current.inCondition
+// it is [Inbox.Poll] until the code has had to wait. From then on, the promise gets it in the order of the inbox.
+func (ib *Inbox) Refresh(p *Promise) {
+	polls := p.kind == eventPromise && p.waitsBefore == ib.x.waits && !ib.x.current.inCondition
 	switch {
-	case !polls && p.got == nil, h.x.readOnly, !h.MayDecide(), !h.Corrected(patches.DoneSeesArrival):
+	case !polls && p.got == nil, ib.x.readOnly, !ib.x.handle.MayDecide(), !ib.x.rules.Corrected(patches.DoneSeesArrival):
 	case polls:
-		h.Poll(p)
+		ib.Poll(p)
 	default:
-		h.deliverTo(p)
+		ib.deliverTo(p)
 	}
 }
 
 // deliverTo runs the callback of a promise that has received something, after those of the older ones in its queue.
-func (h *Handle) deliverTo(p *Promise) bool {
-	x := h.x
-	for slices.Contains(x.settled, p) {
-		i := slices.IndexFunc(x.settled, func(other *Promise) bool { return other.queue == p.queue })
-		oldest := x.settled[i]
-		copy(x.settled[1:i+1], x.settled[:i])
-		x.settled[0] = oldest
-		if h.runSettled() && oldest == p {
+func (ib *Inbox) deliverTo(p *Promise) bool {
+	for slices.Contains(ib.x.settled, p) {
+		i := slices.IndexFunc(ib.x.settled, func(other *Promise) bool { return other.queue == p.queue })
+		oldest := ib.x.settled[i]
+		copy(ib.x.settled[1:i+1], ib.x.settled[:i])
+		ib.x.settled[0] = oldest
+		if ib.x.handle.runSettled() && oldest == p {
 			return true
 		}
 	}
@@ -58,9 +57,9 @@ func (h *Handle) deliverTo(p *Promise) bool {
 }
 
 // look pauses to get the events of a name from the inbox. It returns false if there is no need.
-func (h *Handle) look(name string) bool {
-	x, patch := h.x, history.LooksFor(name)
-	if x.replay.active && !x.nextIsPatch(patch) || !x.replay.active && x.pause.fetched[patch] {
+func (ib *Inbox) look(name string) bool {
+	x, patch := ib.x, history.LooksFor(name)
+	if x.replay.active && !x.rules.nextIsPatch(patch) || !x.replay.active && x.locals.pause.fetched[patch] {
 		return false
 	}
 	if !x.onOwnGoroutine() {
@@ -69,30 +68,30 @@ func (h *Handle) look(name string) bool {
 	if x.parksPanic(nil) || x.err != nil {
 		x.blockForever()
 	}
-	x.pause.look = patch
-	h.pauseWith(patch)
-	x.pause.look = ""
+	x.locals.pause.look = patch
+	ib.x.locals.pauseWith(patch)
+	x.locals.pause.look = ""
 	return true
 }
 
 // endLook lets the code go on if the episode answers its look. One that begins with a rewind does not, for example.
-func (x *Execution) endLook(arrived []history.Event) bool {
-	if x.pause.look == "" || slices.ContainsFunc(arrived[1:], func(e history.Event) bool { return !history.Finds(x.pause.look, e) }) {
+func (ib *Inbox) endLook(arrived []history.Event) bool {
+	if ib.x.locals.pause.look == "" || slices.ContainsFunc(arrived[1:], func(e history.Event) bool { return !history.Finds(ib.x.locals.pause.look, e) }) {
 		return false
 	}
 	note, err := arrived[0].Note()
 	if err != nil {
-		x.fail(err)
+		ib.x.fail(err)
 		return true
 	}
 	for _, e := range arrived {
-		x.apply(e)
+		ib.x.apply(e)
 	}
-	if x.pause.fetched == nil {
-		x.pause.fetched = make(map[string]bool)
+	if ib.x.locals.pause.fetched == nil {
+		ib.x.locals.pause.fetched = make(map[string]bool)
 	}
-	x.pause.fetched[x.pause.look] = !x.replay.active && !note.MoreEvents // the history lacks the note
-	x.applied, x.pause.active = len(arrived), false
-	x.resume()
+	ib.x.locals.pause.fetched[ib.x.locals.pause.look] = !ib.x.replay.active && !note.MoreEvents // the history lacks the note
+	ib.x.applied, ib.x.locals.pause.active = len(arrived), false
+	ib.x.resume()
 	return true
 }

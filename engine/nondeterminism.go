@@ -110,5 +110,5 @@ func (x *Execution) missingDecision() {
 
 // replaysOwnEpisode reports whether the build that runs has recorded the episode that it replays.
 func (x *Execution) replaysOwnEpisode() bool {
-	return x.build.id != 0 && slices.ContainsFunc(x.replay.recorded, func(e history.Event) bool { return e.Build() == x.build.id })
+	return x.inputs.build.id != 0 && slices.ContainsFunc(x.replay.recorded, func(e history.Event) bool { return e.Build() == x.inputs.build.id })
 }

@@ -10,7 +10,7 @@ import (
 
 // SagaStep collects the decisions of a step, so that those that undo it can name them.
 type SagaStep struct {
-	// Input is set by [Handle.FirstInputOf].
+	// Input is set by [InputChecks.FirstInputOf].
 	Input *FirstInput
 
 	tries        []int32
@@ -40,7 +40,7 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	unnotedRead  int64            // see [Execution.takeClockRead]
+	unnotedRead  int64            // see [Rules.takeClockRead]
 	acted        bool             // a step or a message was decided
 	inSaga       bool             // a saga has begun a step
 	queueAge     history.QueueAge // of the child that is being started
@@ -62,10 +62,10 @@ const maxMissingBytes = 2 << 20
 func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
-		h.x.kept.times.add(h.x.now)
+		h.x.kept.decisions.times.add(h.x.now)
 	}
 	if !h.x.readOnly {
-		h.x.keys.readClock(h.x.now.UnixNano())
+		h.x.keys.steps.readClock(h.x.now.UnixNano())
 		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
@@ -140,10 +140,10 @@ func (x *Execution) with(p purpose, fn func()) {
 
 // annotate gives a decision its note. If the history does not get that or does not have it, the execution remembers it.
 func (x *Execution) annotate(e *history.Event) {
-	writes, key := !x.replay.active, x.keyDecision(e)
+	writes, key := !x.replay.active, x.keys.keyDecision(e)
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
+			e.Extra = history.Note{ClockRead: x.rules.takeClockRead(), Guarded: true, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
 	}
@@ -153,11 +153,11 @@ func (x *Execution) annotate(e *history.Event) {
 	if writes && x.notes.refuses && e.Body.Kind() == history.KindUpdateCompleted {
 		e.Extra = history.Note{Refuses: true}.Extra()
 	}
-	if writes && (x.recall.begins != nil || x.notes.again) {
-		e.Extra = history.Note{Begins: x.recall.begins, Again: x.notes.again}.Extra()
+	if writes && (x.inputs.recall.begins != nil || x.notes.again) {
+		e.Extra = history.Note{Begins: x.inputs.recall.begins, Again: x.notes.again}.Extra()
 	}
-	recalled := writes && x.recall.large
-	x.recall.begins, x.recall.large, x.notes.again = nil, false, false
+	recalled := writes && x.inputs.recall.large
+	x.inputs.recall.begins, x.inputs.recall.large, x.notes.again = nil, false, false
 	run, local := e.Body.(*history.LocalTaskRun)
 	if _, acts := history.IntentOf(e.Body); !acts && !local {
 		return
@@ -171,7 +171,7 @@ func (x *Execution) annotate(e *history.Event) {
 	unlisted := task != nil && x.current.unlisted == task && writes
 	x.current.unlisted = nil
 	guarded := writes && !x.notes.acted // without that note, a node of release 0.6 would allow any fork
-	clockRead := x.takeClockRead()
+	clockRead := x.rules.takeClockRead()
 	if x.notes.acted = true; p.undoes == nil {
 		x.notes.acts++
 	}
@@ -181,7 +181,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.replay.active {
 		if recorded := x.replay.recorded[x.replay.cursor]; recorded.HasNote() {
 			x.checkUndoCause(p.undoes, recorded)
-			x.recallLocal(recorded)
+			x.kept.recallLocal(recorded)
 			return
 		}
 	}
@@ -190,7 +190,7 @@ func (x *Execution) annotate(e *history.Event) {
 		if x.notes.local.Repeated {
 			note.Strays = []history.Stray{{}}
 		}
-		note.Local = x.endLocal(e.ID, run)
+		note.Local = x.kept.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {
 		room /= 2

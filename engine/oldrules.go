@@ -11,12 +11,29 @@ import (
 // An execution records in its first turn which rules it follows. A history without that record was written under the
 // old rules, and would get another meaning under today's. So it keeps them until it continues as new.
 
+// Rules tells the code which behavior its history was recorded with: the edition of the rules, and single patches.
+// So an open history keeps its meaning under a newer release.
+type Rules struct {
+	x *Execution
+	// patches has the answers that the code got from [Rules.Patched].
+	patches map[string]bool
+	// edition is the version of the rules that the history records; 0: it has the old rules.
+	edition int
+	// wholeValues is that of [Rules.HasWholeValues].
+	wholeValues bool
+	// level is the format level of the cluster.
+	level int
+}
+
+// Rules returns the part of the execution that knows which rules and patches apply to it.
+func (h *Handle) Rules() *Rules { return &h.x.rules }
+
 // BeginEdition records the rules of a new execution: ofNewRun is [patches.NewestEdition], or 0 to write a history under
 // the old rules in a test. An execution that has a history keeps its own. The program calls it before it decides anything.
 // It does not return if the history needs a newer release.
-func (h *Handle) BeginEdition(ofNewRun int) {
-	x, edition := h.x, ofNewRun
-	whole := x.level >= wholeValuesLevel
+func (ru *Rules) BeginEdition(ofNewRun int) {
+	x, edition := ru.x, ofNewRun
+	whole := x.rules.level >= wholeValuesLevel
 	switch {
 	case x.replay.active:
 		edition, whole = history.EditionIn(x.replay.recorded), slices.ContainsFunc(x.replay.recorded, history.Event.SaysWholeValues)
@@ -33,8 +50,8 @@ func (h *Handle) BeginEdition(ofNewRun int) {
 		x.blockForever()
 	}
 	if edition > 0 {
-		h.decide(history.EditionRecord(edition))
-		if x.edition, x.wholeValues = edition, whole; whole && !x.replay.active {
+		ru.x.handle.decide(history.EditionRecord(edition))
+		if x.rules.edition, x.rules.wholeValues = edition, whole; whole && !x.replay.active {
 			record := &x.decided[len(x.decided)-1]
 			record.Extra = history.WithWholeValues(record.Extra)
 		}
@@ -45,27 +62,27 @@ func (h *Handle) BeginEdition(ofNewRun int) {
 const wholeValuesLevel = 8
 
 // HasWholeValues reports whether the history says that the code has never got a value that did not fit.
-func (h *Handle) HasWholeValues() bool { return h.x.wholeValues }
+func (ru *Rules) HasWholeValues() bool { return ru.wholeValues }
 
 // NeedsWholeValues reports whether the code must not go on with a value that does not fit. Otherwise its first run may
 // have done so.
-func (h *Handle) NeedsWholeValues() bool {
-	return h.MayDecide() && (h.x.wholeValues || !h.x.replay.active && h.x.level >= wholeValuesLevel)
+func (ru *Rules) NeedsWholeValues() bool {
+	return ru.x.handle.MayDecide() && (ru.wholeValues || !ru.x.replay.active && ru.level >= wholeValuesLevel)
 }
 
 // HasOldRules reports whether the execution has recorded no rules.
-func (h *Handle) HasOldRules() bool { return h.x.hasOldRules() }
+func (ru *Rules) HasOldRules() bool { return ru.hasOldRules() }
 
-func (x *Execution) hasOldRules() bool { return x.edition == 0 }
+func (ru *Rules) hasOldRules() bool { return ru.edition == 0 }
 
 // KeepEditionOf says that [Execution.Run] decides a recorded episode anew. If that is the first one, its rules stay.
 func (x *Execution) KeepEditionOf(episode []history.Event) { x.replay.redone = episode }
 
 // takeClockRead returns [history.Note].ClockRead for the next decision. While the cluster can go back to release 0.6, that
 // may rewind a run with the old rules without a guard. It needs the note to see that a step would get another time.
-func (x *Execution) takeClockRead() int64 {
-	read := x.notes.unnotedRead
-	if x.notes.unnotedRead = 0; x.replay.active || !x.hasOldRules() || x.level >= history.NewestLevel {
+func (ru *Rules) takeClockRead() int64 {
+	read := ru.x.notes.unnotedRead
+	if ru.x.notes.unnotedRead = 0; ru.x.replay.active || !ru.hasOldRules() || ru.level >= history.NewestLevel {
 		return 0
 	}
 	return read

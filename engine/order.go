@@ -23,7 +23,7 @@ func (p *Promise) ArrivedAt() time.Time { return p.got.arrivedAt() }
 func (h *Handle) CreateTimerAfter(name string, d time.Duration, settled func(*Promise)) (p *Promise, overdue time.Duration) {
 	h.checkUse("start something")
 	x := h.x
-	if d < 0 && !x.hasOldRules() {
+	if d < 0 && !x.rules.hasOldRules() {
 		overdue = d.Abs()
 	}
 	x.notes.overdue = overdue
@@ -42,22 +42,22 @@ func (h *Handle) ArrivedAt() time.Time { return h.x.arrivedAt }
 func (h *Handle) Waits() int { return h.x.waits }
 
 // Deliver runs the callback of a promise that has received an event or an update. No other code runs meanwhile.
-func (h *Handle) Deliver(p *Promise) { h.deliverTo(p) }
+func (ib *Inbox) Deliver(p *Promise) { ib.deliverTo(p) }
 
 // HasWaiting reports whether an event or an update of the name has arrived, and no promise has it.
-func (h *Handle) HasWaiting(name string, update bool) bool {
-	q := h.x.events.queues[history.EventName(name)]
+func (ib *Inbox) HasWaiting(name string, update bool) bool {
+	q := ib.events.queues[history.EventName(name)]
 	if update {
-		q = h.x.updates.arrivals.queues[name]
+		q = ib.x.updates.arrivals.queues[name]
 	}
-	return q != nil && len(q.arrived) > 0 || !update && len(h.x.overtaken[history.EventName(name)]) > 0
+	return q != nil && len(q.arrived) > 0 || !update && len(ib.overtaken[history.EventName(name)]) > 0
 }
 
 // YieldToOlder lets other coroutines take the messages that have arrived before that of the promise.
-func (h *Handle) YieldToOlder(p *Promise) {
+func (ib *Inbox) YieldToOlder(p *Promise) {
 	at := p.Position()
-	if len(h.x.coroutines) > 0 && h.MayWait() && (h.x.events.hasOlder(at) || h.x.updates.arrivals.hasOlder(at)) {
-		h.Yield(math.MaxUint64 - uint64(at))
+	if len(ib.x.coroutines) > 0 && ib.x.handle.MayWait() && (ib.events.hasOlder(at) || ib.x.updates.arrivals.hasOlder(at)) {
+		ib.x.handle.Yield(math.MaxUint64 - uint64(at))
 	}
 }
 
@@ -65,45 +65,44 @@ func (all *arrivals) hasOlder(position int) bool {
 	return len(all.kept) > 0 && all.kept[0].position() < position || len(all.unread) > 0 && all.unread[0].Position() < position
 }
 
-// Take is [Handle.Read], but first checks an update again. It returns false if that is refused now; the promise is then
+// Take is [Inbox.Read], but first checks an update again. It returns false if that is refused now; the promise is then
 // used up.
-func (h *Handle) Take(p *Promise) bool {
-	if h.x.keys.endFresh(); !h.Read(p) {
+func (ib *Inbox) Take(p *Promise) bool {
+	if ib.x.keys.steps.endFresh(); !ib.Read(p) {
 		return true
 	}
 	if u, ok := p.got.(*Update); ok {
-		return h.checkAgain(u)
+		return ib.x.updates.checkAgain(u)
 	}
-	h.x.noteTraced(p)
+	ib.noteTraced(p)
 	return true
 }
 
 // checkAgain repeats the check of an update that has waited, because the state may have changed. If that refuses it,
 // the history says so, and the caller gets the reason.
-func (h *Handle) checkAgain(u *Update) bool {
+func (us *Updates) checkAgain(u *Update) bool {
 	if u.dropped {
 		return false
 	}
-	x := h.x
 	var refusal *history.Failure
-	switch q := x.updateQueue(u.Name); {
-	case x.nextIsPatch(refusalOf(u)):
+	switch q := us.updateQueue(u.Name); {
+	case us.x.rules.nextIsPatch(refusalOf(u)):
 		refusal = &history.Failure{} // replay does not compare it
-	case !x.replay.active && u.waited && q.check != nil: // no screen: a recorded refusal uses up the message ID
-		refusal = x.checkUpdate(q.check, u.UpdateRequested)
+	case !us.x.replay.active && u.waited && q.check != nil: // no screen: a recorded refusal uses up the message ID
+		refusal = us.checkUpdate(q.check, u.UpdateRequested)
 	}
 	if u.taken = refusal == nil; !u.taken {
-		h.RefuseUpdate(u, refusal)
+		us.RefuseUpdate(u, refusal)
 	}
 	return u.taken
 }
 
 // RefuseUpdate refuses a recorded update. A handler may call it before it does anything else; a replay then does not
 // call the handler. The old rules do not allow that.
-func (h *Handle) RefuseUpdate(u *Update, refusal *history.Failure) {
+func (us *Updates) RefuseUpdate(u *Update, refusal *history.Failure) {
 	u.taken = false
-	h.decide(&history.PatchApplied{Patch: refusalOf(u)})
-	h.reply(u, nil, refusal)
+	us.x.handle.decide(&history.PatchApplied{Patch: refusalOf(u)})
+	us.reply(u, nil, refusal)
 }
 
 func refusalOf(u *Update) string { return patches.RefusedUpdate + strconv.Itoa(u.number+1) }

@@ -15,30 +15,30 @@ type overtaken map[string][]int
 
 // noteOvertaken reads the counts of an episode. Those of a rewind or a fork say what is left of the inbox. It reports
 // whether events are gone, for which the code may be waiting.
-func (x *Execution) noteOvertaken(arrived []history.Event) (gone bool) {
-	counts := x.noteOf(arrived[0]).Overtaken
-	if len(counts)+len(x.overtaken) == 0 {
+func (ib *Inbox) noteOvertaken(arrived []history.Event) (gone bool) {
+	counts := ib.x.noteOf(arrived[0]).Overtaken
+	if len(counts)+len(ib.overtaken) == 0 {
 		return false
 	}
 	if slices.ContainsFunc(arrived, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }) {
 		left := overtaken{}
 		for _, c := range counts {
-			if ranks := x.overtaken[c.Name]; len(ranks) > 0 {
+			if ranks := ib.overtaken[c.Name]; len(ranks) > 0 {
 				left[c.Name] = ranks[:min(len(ranks), c.Count)]
 			}
 		}
-		for name, ranks := range x.overtaken {
+		for name, ranks := range ib.overtaken {
 			gone = gone || len(left[name]) < len(ranks)
 		}
-		x.overtaken = left
+		ib.overtaken = left
 		return gone
 	}
-	if x.overtaken == nil {
-		x.overtaken = overtaken{}
+	if ib.overtaken == nil {
+		ib.overtaken = overtaken{}
 	}
 	for _, c := range counts {
-		for len(x.overtaken[c.Name]) < c.Count {
-			x.overtaken[c.Name] = append(x.overtaken[c.Name], x.position+1) // that of the begin of this episode
+		for len(ib.overtaken[c.Name]) < c.Count {
+			ib.overtaken[c.Name] = append(ib.overtaken[c.Name], ib.x.position+1) // that of the begin of this episode
 		}
 	}
 	return false
@@ -57,8 +57,8 @@ func (o overtaken) rank(name string, position int) int {
 }
 
 // IsOvertaken reports whether a promise waits for an event that an outcome has overtaken. That event is sure to come.
-func (h *Handle) IsOvertaken(p *Promise) bool {
-	return p != nil && p.kind == eventPromise && p.queue != nil && len(h.x.overtaken[p.queue.key]) > 0
+func (ib *Inbox) IsOvertaken(p *Promise) bool {
+	return p != nil && p.kind == eventPromise && p.queue != nil && len(ib.overtaken[p.queue.key]) > 0
 }
 
 // Rank is the [Handle.Position] by which what the promise has received compares with outcomes. Messages of one rank

@@ -15,7 +15,7 @@ type pause struct {
 	active bool
 	// upToLocal is this episode as it was just after the attempt that it began with; see savedlocal.go.
 	upToLocal *history.Episode
-	// wanted is set from [Handle.CommitBeforeLocal] until the next local activity.
+	// wanted is set from [Locals.CommitBeforeLocal] until the next local activity.
 	wanted bool
 	// committed is set if the last pause has ended in an episode in which nothing arrived. A leader asks for that
 	// only after the commit. A rewind and a fork end a pause, too, but may not be committed themselves.
@@ -39,38 +39,37 @@ const maxNoteBytes = 1 << 20
 const maxClockLag = 10 * time.Millisecond
 
 // CommitBeforeLocal makes each attempt of the next local activity wait until all that led to it is committed.
-func (h *Handle) CommitBeforeLocal() {
-	if !h.x.readOnly {
-		h.x.pause.wanted = true
+func (lo *Locals) CommitBeforeLocal() {
+	if !lo.x.readOnly {
+		lo.pause.wanted = true
 	}
 }
 
 // pauseBefore ends the episode before a local activity, and returns in a later one.
-func (h *Handle) pauseBefore(activity string) { h.pauseWith(history.LocalBegins(activity)) }
+func (lo *Locals) pauseBefore(activity string) { lo.pauseWith(history.LocalBegins(activity)) }
 
-func (h *Handle) pauseWith(patch string) {
-	x := h.x
-	x.notes.again = x.kept.again
-	h.decide(&history.PatchApplied{Patch: patch})
-	if r := x.replay; r.active {
-		x.kept.again = x.noteOf(r.recorded[r.cursor-1]).Again
+func (lo *Locals) pauseWith(patch string) {
+	lo.x.notes.again = lo.x.kept.decisions.again
+	lo.x.handle.decide(&history.PatchApplied{Patch: patch})
+	if r := lo.x.replay; r.active {
+		lo.x.kept.decisions.again = lo.x.noteOf(r.recorded[r.cursor-1]).Again
 	}
-	x.pause.active = true
-	x.block()
+	lo.pause.active = true
+	lo.x.block()
 }
 
 // endPause lets paused code go on, unless the episode only suspends, resumes or terminates it. It first applies the
 // events that the code does not notice.
-func (x *Execution) endPause(arrived []history.Event) {
+func (lo *Locals) endPause(arrived []history.Event) {
 	goesOn := len(arrived) == 1
-	for x.applied < len(arrived) && isUnnoticed(arrived[x.applied]) {
-		goesOn = goesOn || arrived[x.applied].Body.Kind() == history.KindExecutionRewound
-		x.apply(arrived[x.applied])
-		x.applied++
+	for lo.x.applied < len(arrived) && isUnnoticed(arrived[lo.x.applied]) {
+		goesOn = goesOn || arrived[lo.x.applied].Body.Kind() == history.KindExecutionRewound
+		lo.x.apply(arrived[lo.x.applied])
+		lo.x.applied++
 	}
-	if (goesOn || x.applied < len(arrived)) && x.err == nil && !x.ended {
-		x.pause.active, x.pause.committed = false, len(arrived) == 1
-		x.resume()
+	if (goesOn || lo.x.applied < len(arrived)) && lo.x.err == nil && !lo.x.ended {
+		lo.pause.active, lo.pause.committed = false, len(arrived) == 1
+		lo.x.resume()
 	}
 }
 

@@ -6,13 +6,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// placeState is what an execution knows of its place in a queue. The zero value has the place.
-type placeState struct {
+// Place gives up and takes back the place of an execution in a queue. At first, the execution has the place.
+type Place struct {
+	x *Execution
 	// released is true from the decision to give the place up until it is granted again.
 	released bool
 	// requested is true while the grant is awaited.
 	requested bool
-	// inside are the coroutines whose function runs in [Handle.WithoutPlace].
+	// inside are the coroutines whose function runs in [Place.WithoutPlace].
 	inside []*coroutine
 	// returning counts the coroutines whose function has ended, and that have not continued yet.
 	returning int
@@ -20,66 +21,68 @@ type placeState struct {
 	back []*coroutine
 }
 
-func (p *placeState) wanted() bool { return len(p.inside) == 0 || p.returning > 0 || len(p.back) > 0 }
+// Place returns the part of the execution that holds its place in a queue.
+func (h *Handle) Place() *Place { return &h.x.place }
+
+func (pl *Place) wanted() bool { return len(pl.inside) == 0 || pl.returning > 0 || len(pl.back) > 0 }
 
 // WithoutPlace decides to give up the place in the queue, calls fn, and waits until the execution has a place again,
 // also if fn panics. It only calls fn if the execution is in no queue, or if the coroutine is inside already.
 //
 // A coroutine that returns while others are inside keeps the place until it ends or comes here again.
-func (h *Handle) WithoutPlace(fn func()) {
-	h.checkUse("give up its place")
-	x, c := h.x, h.x.current
-	if x.inHandler && !x.unwinding {
+func (pl *Place) WithoutPlace(fn func()) {
+	pl.x.handle.checkUse("give up its place")
+	x, c := pl.x, pl.x.current
+	if x.updates.inHandler && !x.unwinding {
 		panic("reprise: an update handler must not call WithoutPlace, because that waits")
 	}
-	if x.started.Queue == nil || x.unwinding || slices.Contains(x.place.inside, c) {
+	if x.started.Queue == nil || x.unwinding || slices.Contains(pl.inside, c) {
 		fn()
 		return
 	}
-	x.place.inside = append(x.place.inside, c)
-	h.letGo(c)
-	defer h.comeBack(c)
+	pl.inside = append(pl.inside, c)
+	pl.letGo(c)
+	defer pl.comeBack(c)
 	fn()
 }
 
 // letGo notes that a coroutine does not need the place any more.
-func (h *Handle) letGo(c *coroutine) {
-	h.x.place.back = without(h.x.place.back, c)
-	h.adjustPlace()
+func (pl *Place) letGo(c *coroutine) {
+	pl.back = without(pl.back, c)
+	pl.adjustPlace()
 }
 
 // comeBack waits until the execution has a place for the coroutine.
-func (h *Handle) comeBack(c *coroutine) {
-	if h.x.unwinding {
+func (pl *Place) comeBack(c *coroutine) {
+	if pl.x.unwinding {
 		return
 	}
-	p := &h.x.place
-	if p.inside = without(p.inside, c); len(p.inside) == 0 {
-		p.back = nil
+	if pl.inside = without(pl.inside, c); len(pl.inside) == 0 {
+		pl.back = nil
 	}
-	p.returning++
+	pl.returning++
 	defer func() { // the wait passes on the panics of other coroutines
-		if p.returning--; len(p.inside) > 0 {
-			p.back = append(p.back, c)
+		if pl.returning--; len(pl.inside) > 0 {
+			pl.back = append(pl.back, c)
 		}
 	}()
-	h.adjustPlace()
-	h.Wait(func() bool { return !p.released })
+	pl.adjustPlace()
+	pl.x.handle.Wait(func() bool { return !pl.released })
 }
 
 // adjustPlace decides to give up the place or to ask for it, if the coroutines need that.
-func (h *Handle) adjustPlace() {
-	switch p := &h.x.place; {
-	case h.x.unwinding || p.requested:
-	case p.released && p.wanted():
-		p.requested = true
-		h.start(&history.PlaceRequested{}, &Promise{kind: placePromise, settled: func(*Promise) {
-			p.released, p.requested = false, false
-			h.adjustPlace()
+func (pl *Place) adjustPlace() {
+	switch {
+	case pl.x.unwinding || pl.requested:
+	case pl.released && pl.wanted():
+		pl.requested = true
+		pl.x.handle.start(&history.PlaceRequested{}, &Promise{kind: placePromise, settled: func(*Promise) {
+			pl.released, pl.requested = false, false
+			pl.adjustPlace()
 		}})
-	case !p.released && !p.wanted():
-		h.decide(&history.PlaceReleased{})
-		p.released = true
+	case !pl.released && !pl.wanted():
+		pl.x.handle.decide(&history.PlaceReleased{})
+		pl.released = true
 	}
 }
 
@@ -92,7 +95,7 @@ func without(all []*coroutine, c *coroutine) []*coroutine {
 func (h *Handle) StartChildAsOf(age history.QueueAge, repeats bool, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
 	h.checkUse("start something")
 	x := h.x
-	once := child.Instance != "" && !x.childIDs.takeRemoved(child.Instance) && !repeats && !x.keys.ids.IsZero()
+	once := child.Instance != "" && !x.keys.children.takeRemoved(child.Instance) && !repeats && !x.keys.steps.ids.IsZero()
 	x.notes.queueAge, x.notes.once = age, once
 	defer func() { x.notes.queueAge, x.notes.once = 0, false }()
 	return h.StartChild(child, settled)

@@ -8,7 +8,7 @@ import (
 
 // approval waits for an event without a place.
 func (c code) approval(event string) (answer string) {
-	c.WithoutPlace(func() { answer = c.await(c.event(event)) })
+	c.x.place.WithoutPlace(func() { answer = c.await(c.event(event)) })
 	c.say("%s goes on", event)
 	return answer
 }
@@ -24,7 +24,7 @@ func init() {
 			return c.call("a"), nil
 		},
 		"approval-nested": func(c code) (string, *history.Failure) {
-			c.WithoutPlace(func() {
+			c.x.place.WithoutPlace(func() {
 				c.approval("yes")
 				c.approval("sure")
 			})
@@ -33,7 +33,7 @@ func init() {
 		"approval-panics": func(c code) (string, *history.Failure) {
 			func() {
 				defer func() { c.say("recovered %v", recover()) }()
-				c.WithoutPlace(explode)
+				c.x.place.WithoutPlace(explode)
 			}()
 			return c.call("a"), nil
 		},

@@ -38,7 +38,7 @@ func (x *Execution) runProgram(yield func(struct{}) bool) {
 	}()
 	var result history.Payload
 	var failure *history.Failure
-	CallUser(func() { result, failure = x.program(&Handle{x}) })
+	CallUser(func() { result, failure = x.program(&x.handle) })
 	returned = true
 	if use := x.firstForeignUse(); use != nil && x.parksFailure(use.failure()) {
 		return

@@ -43,13 +43,13 @@ func (c code) child(name string) *step {
 
 func (c code) event(name string) *step {
 	s := &step{}
-	s.Promise = c.Receive(name, func(*Promise) { s.done = true })
+	s.Promise = c.x.inbox.Receive(name, func(*Promise) { s.done = true })
 	return s
 }
 
 func (c code) await(s *step) string {
 	c.Wait(func() bool { return s.done })
-	c.Read(s.Promise)
+	c.x.inbox.Read(s.Promise)
 	if s.Failure != nil {
 		return "failed: " + s.Failure.Message
 	}
@@ -59,7 +59,7 @@ func (c code) await(s *step) string {
 func (c code) call(name string) string { return c.await(c.activity(name)) }
 
 func (c code) local(name string) string {
-	result, failure := c.RunLocal(&LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}})
+	result, failure := c.x.locals.RunLocal(&LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}})
 	if failure != nil {
 		return "failed: " + failure.Message
 	}
@@ -294,19 +294,19 @@ var programs = map[string]func(c code) (string, *history.Failure){
 	},
 	"patch-new": func(c code) (string, *history.Failure) { // b became two steps
 		result := c.call("a")
-		if c.Patched("two-steps") {
+		if c.x.rules.Patched("two-steps") {
 			result += c.call("b1") + c.call("b2")
 		} else {
 			result += c.call("b")
 		}
-		if result += c.call("c"); c.Patched("two-steps") {
+		if result += c.call("c"); c.x.rules.Patched("two-steps") {
 			result += " patched"
 		}
 		return fmt.Sprint(result, " ", c.HistoryLength()), nil
 	},
 	"patch-deprecated": func(c code) (string, *history.Failure) {
 		result := c.call("a")
-		c.DeprecatePatch("two-steps")
+		c.x.rules.DeprecatePatch("two-steps")
 		return result + c.call("b1") + c.call("b2") + c.call("c"), nil
 	},
 	"patch-after": func(c code) (string, *history.Failure) {
@@ -314,13 +314,13 @@ var programs = map[string]func(c code) (string, *history.Failure){
 	},
 	"price": func(c code) (string, *history.Failure) { // updates set a price until it is final
 		price, final := "0", false
-		c.CheckUpdates("set", func(in history.Payload) (history.Payload, *history.Failure) {
+		c.x.updates.CheckUpdates("set", func(in history.Payload) (history.Payload, *history.Failure) {
 			if string(in) <= price {
 				return nil, &history.Failure{Message: "it must rise above " + price}
 			}
 			return nil, nil
 		})
-		c.HandleUpdates("set", func(u *Update) {
+		c.x.updates.HandleUpdates("set", func(u *Update) {
 			before := price
 			price = string(u.Input)
 			c.SetCustomStatus(history.Payload("price " + price))
@@ -334,11 +334,11 @@ var programs = map[string]func(c code) (string, *history.Failure){
 			case "8":
 				return // never replied to
 			}
-			c.Reply(u, history.Payload("was "+before), nil)
-			c.Reply(u, history.Payload("again"), nil)
+			c.x.updates.Reply(u, history.Payload("was "+before), nil)
+			c.x.updates.Reply(u, history.Payload("again"), nil)
 		})
-		c.HandleUpdates("finish", func(u *Update) {
-			c.Reply(u, history.Payload("final"), nil)
+		c.x.updates.HandleUpdates("finish", func(u *Update) {
+			c.x.updates.Reply(u, history.Payload("final"), nil)
 			final = true
 		})
 		c.Wait(func() bool { return final })
@@ -346,7 +346,7 @@ var programs = map[string]func(c code) (string, *history.Failure){
 	},
 	"unpriced": func(c code) (string, *history.Failure) { // it forgot the updates
 		final := false
-		c.HandleUpdates("finish", func(u *Update) { final = true })
+		c.x.updates.HandleUpdates("finish", func(u *Update) { final = true })
 		c.Wait(func() bool { return final })
 		return "", nil
 	},
@@ -354,17 +354,17 @@ var programs = map[string]func(c code) (string, *history.Failure){
 		var done []string
 		for len(done) < 2 {
 			s := &step{}
-			s.Promise = c.ReceiveUpdate("job", func(*Promise) { s.done = true })
+			s.Promise = c.x.updates.ReceiveUpdate("job", func(*Promise) { s.done = true })
 			c.await(s)
 			result := c.call(string(s.Update().Input))
 			done = append(done, result)
-			c.Reply(s.Update(), history.Payload(result), nil)
+			c.x.updates.Reply(s.Update(), history.Payload(result), nil)
 		}
 		return strings.Join(done, ","), nil
 	},
 	"serves-on": func(c code) (string, *history.Failure) { // leaves one open, and goes on as new
 		s := &step{}
-		s.Promise = c.ReceiveUpdate("job", func(*Promise) { s.done = true })
+		s.Promise = c.x.updates.ReceiveUpdate("job", func(*Promise) { s.done = true })
 		c.await(s)
 		c.call("a")
 		c.ContinueAsNew(history.Payload("next"), "")
@@ -372,17 +372,17 @@ var programs = map[string]func(c code) (string, *history.Failure){
 	},
 	"update-or-timer": func(c code) (string, *history.Failure) {
 		s, t := &step{}, c.timer(time.Minute)
-		s.Promise = c.ReceiveUpdate("job", func(*Promise) { s.done = true })
+		s.Promise = c.x.updates.ReceiveUpdate("job", func(*Promise) { s.done = true })
 		c.Wait(func() bool { return s.done || t.done })
 		if !s.done {
 			c.Cancel(s.Promise, "")
 			s = &step{}
-			s.Promise = c.ReceiveUpdate("job", func(*Promise) { s.done = true })
+			s.Promise = c.x.updates.ReceiveUpdate("job", func(*Promise) { s.done = true })
 			c.await(s)
-			c.Reply(s.Update(), history.Payload("late"), nil)
+			c.x.updates.Reply(s.Update(), history.Payload("late"), nil)
 			return "late", nil
 		}
-		c.Reply(s.Update(), nil, &history.Failure{Message: "not so soon"})
+		c.x.updates.Reply(s.Update(), nil, &history.Failure{Message: "not so soon"})
 		return "in time", nil
 	},
 	"asked": func(c code) (string, *history.Failure) { // answers queries while it counts
@@ -422,7 +422,7 @@ var programs = map[string]func(c code) (string, *history.Failure){
 		task := &LocalTask{LocalTaskRun: history.LocalTaskRun{Name: "broken"}}
 		for {
 			task.Attempt++
-			if result, failure := c.RunLocal(task); failure == nil {
+			if result, failure := c.x.locals.RunLocal(task); failure == nil {
 				return string(result), nil
 			}
 			c.await(c.timer(time.Minute))
@@ -452,22 +452,22 @@ var programs = map[string]func(c code) (string, *history.Failure){
 		return "", nil
 	},
 	"tags": func(c code) (string, *history.Failure) { // after each step
-		c.SetTag("stage", "began")
+		c.x.tags.Set("stage", "began")
 		c.call("a")
-		if err := c.SetTag("long", strings.Repeat("x", history.MaxTagsBytes)); err == nil {
+		if err := c.x.tags.Set("long", strings.Repeat("x", history.MaxTagsBytes)); err == nil {
 			c.say("a tag that is too long was set")
 		}
 		for _, bad := range [][2]string{{"", "x"}, {"\xff", "x"}, {"x", "\xff"}} {
-			c.say("%v", c.SetTag(bad[0], bad[1]))
+			c.say("%v", c.x.tags.Set(bad[0], bad[1]))
 		}
-		c.SetTag("paid", "yes")
-		c.SetTag("stage", "half")
+		c.x.tags.Set("paid", "yes")
+		c.x.tags.Set("stage", "half")
 		c.call("b")
-		c.DeleteTag("stage")
-		c.DeleteTag("there is none")
+		c.x.tags.Delete("stage")
+		c.x.tags.Delete("there is none")
 		c.call("c")
-		c.DeleteTag("paid")
-		return fmt.Sprint(c.call("d"), c.Tags()), nil
+		c.x.tags.Delete("paid")
+		return fmt.Sprint(c.call("d"), c.x.tags.All()), nil
 	},
 	"long": func(c code) (string, *history.Failure) { // until its history is long
 		for !c.IsHistoryLong() {

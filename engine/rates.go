@@ -19,7 +19,7 @@ func (h *Handle) CheckRates(activity string, use *history.LimiterUse, problem er
 	if problem == nil || x.unwinding {
 		return problem
 	}
-	if use.Rates.Validate() == nil && x.hasKeptResult(activity) {
+	if use.Rates.Validate() == nil && x.kept.hasKeptResult(activity) {
 		return nil
 	}
 	h.checkUse("start something")
@@ -64,8 +64,8 @@ func allowed(recorded, use *history.LimiterUse) bool {
 }
 
 // hasKeptResult reports whether the next call of an activity may be one that has finished before a rewind.
-func (x *Execution) hasKeptResult(activity string) bool {
+func (kp *KeptSteps) hasKeptResult(activity string) bool {
 	intent, _ := history.IntentOf(&history.TaskScheduled{Name: activity})
-	group := x.kept.groups[intent.Group()]
+	group := kp.decisions.groups[intent.Group()]
 	return group != nil && slices.ContainsFunc(group.all, func(d *keptDecision) bool { return d.Done && !d.repeated })
 }

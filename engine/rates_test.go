@@ -11,7 +11,7 @@ import (
 // Release 0.4 did not record that it refused a call. The next decision may be the fallback of the code.
 func TestRefusalsThatWereNotRecorded(t *testing.T) {
 	rates := history.Rates{Units: history.Quota{Amount: 100}}
-	h := &Handle{x: &Execution{}}
+	h := &New(nil, Identity{}).handle
 	h.x.replay.active = true
 	h.x.replay.recorded = []history.Event{
 		{Body: &history.PatchApplied{Patch: patches.NotRecorded}},

@@ -21,8 +21,8 @@ func (h *Handle) Recorded(step Step) bool {
 	h.checkUse("ask for a recorded step")
 	x := h.x
 	if r := x.replay; r.active {
-		return r.cursor < len(r.recorded) && stepOf(r.recorded[r.cursor].Body) == step || !step.Child && x.nextBeginsLocal(step.Name) ||
-			x.nextIsPatch(step.turnFull())
+		return r.cursor < len(r.recorded) && stepOf(r.recorded[r.cursor].Body) == step || !step.Child && x.locals.nextBeginsLocal(step.Name) ||
+			x.rules.nextIsPatch(step.turnFull())
 	}
 	if x.denied == nil {
 		x.denied = make(map[Step]int32)
@@ -35,10 +35,10 @@ func (h *Handle) Recorded(step Step) bool {
 // the marker, also if the code no longer asks. Call it before you derive something from the ID of the decision.
 func (h *Handle) keepDenial(decision history.Body) {
 	h.checkUse("start something")
-	h.replayRequestKey()
+	h.x.keys.replayRequestKey()
 	x := h.x
 	id, denied := x.denied[stepOf(decision)]
-	if !x.unwinding && (denied && id == x.nextID || x.nextIsPatch(patches.NotRecorded)) {
+	if !x.unwinding && (denied && id == x.nextID || x.rules.nextIsPatch(patches.NotRecorded)) {
 		h.decide(&history.PatchApplied{Patch: patches.NotRecorded})
 	}
 }

@@ -17,10 +17,10 @@ func (h *Handle) RefusesResult(p *Promise, check func() *history.Failure) (why s
 	case x.unwinding:
 		return "", false
 	case x.replay.active:
-		if patch = x.nextPatchWith(patches.RefusedResult); patch == "" {
+		if patch = x.inbox.nextPatchWith(patches.RefusedResult); patch == "" {
 			return "", false
 		}
-	case !p.FromOutside || x.level < patches.Table[patches.RefusedResult].Level:
+	case !p.FromOutside || x.rules.level < patches.Table[patches.RefusedResult].Level:
 		return "", false
 	}
 	name := fmt.Sprintf("%s#%d ", patches.RefusedResult, p.id)

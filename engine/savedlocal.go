@@ -11,23 +11,23 @@ import "github.com/reprise-run/reprise/history"
 const noActivity = ""
 
 // afterLocal is called when an attempt has its decision. It also pauses to let the clock catch up; see [maxClockLag].
-func (h *Handle) afterLocal(task *LocalTask) {
-	if x := h.x; x.nextBeginsLocal(noActivity) || x.approval.required && task.Announced && !x.replay.active || x.pause.localTime >= maxClockLag {
-		h.pauseBefore(noActivity)
-		x.pause.committed = false // the next activity gets its own pause, which tells a rewind that the code has gone on
-	} else if task.Announced && !x.replay.active {
-		x.pause.upToLocal = new(x.episodeSoFar())
+func (lo *Locals) afterLocal(task *LocalTask) {
+	if lo.nextBeginsLocal(noActivity) || lo.approval.required && task.Announced && !lo.x.replay.active || lo.pause.localTime >= maxClockLag {
+		lo.pauseBefore(noActivity)
+		lo.pause.committed = false // the next activity gets its own pause, which tells a rewind that the code has gone on
+	} else if task.Announced && !lo.x.replay.active {
+		lo.pause.upToLocal = new(lo.x.episodeSoFar())
 	}
 }
 
 // saveLocal returns that part of an episode that has stopped, and otherwise its error. upToLocal may be nil.
-func (x *Execution) saveLocal(upToLocal *history.Episode, arrived []history.Event) (history.Episode, error) {
+func (lo *Locals) saveLocal(upToLocal *history.Episode, arrived []history.Event) (history.Episode, error) {
 	if upToLocal == nil || len(arrived) > 1 {
-		return history.Episode{}, x.err
+		return history.Episode{}, lo.x.err
 	}
 	episode := *upToLocal
 	run := episode.Decided[len(episode.Decided)-1]
 	episode.Decided = append(episode.Decided, history.Event{ID: run.ID + 1, Time: run.Time, Body: &history.PatchApplied{Patch: history.LocalBegins(noActivity)}})
-	x.ended = true // its code is ahead of the history
+	lo.x.ended = true // its code is ahead of the history
 	return episode, nil
 }

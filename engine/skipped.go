@@ -32,7 +32,7 @@ type skips struct {
 //
 // Each skip is recorded as a patch, and replay follows these alone. So a history replays in the same
 // way if the filter was added later, or if it accepts other inputs now.
-func (h *Handle) SetFilter(p *Promise, f Filter) { p.filter = &f }
+func (ib *Inbox) SetFilter(p *Promise, f Filter) { p.filter = &f }
 
 // skipName returns how the patch for what the promise has received begins. The reason follows.
 func skipName(p *Promise) string {
@@ -44,11 +44,11 @@ func skipName(p *Promise) string {
 }
 
 // nextSkip returns the name of the next recorded decision if that is a skip, and otherwise "".
-func (x *Execution) nextSkip() string { return x.nextPatchWith(history.SkipPatch) }
+func (ib *Inbox) nextSkip() string { return ib.nextPatchWith(history.SkipPatch) }
 
 // nextPatchWith returns the name of the next recorded decision if that is a patch with this beginning, and otherwise "".
-func (x *Execution) nextPatchWith(beginning string) string {
-	if r := &x.replay; r.cursor < len(r.recorded) {
+func (ib *Inbox) nextPatchWith(beginning string) string {
+	if r := &ib.x.replay; r.cursor < len(r.recorded) {
 		if p, ok := r.recorded[r.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, beginning) {
 			return p.Patch
 		}
@@ -58,14 +58,14 @@ func (x *Execution) nextPatchWith(beginning string) string {
 
 // whySkip returns why the promise must skip what it has received, and the name of the patch that
 // records that. The failure is nil if it must not.
-func (x *Execution) whySkip(p *Promise) (_ *history.Failure, patch string) {
+func (ib *Inbox) whySkip(p *Promise) (_ *history.Failure, patch string) {
 	name := skipName(p)
-	if x.replay.active {
-		patch = x.nextSkip()
+	if ib.x.replay.active {
+		patch = ib.nextSkip()
 		if reason, ok := strings.CutPrefix(patch, name); ok {
 			return &history.Failure{Message: reason}, patch
 		}
-		x.skips.unchecked = true
+		ib.skips.unchecked = true
 		return nil, ""
 	}
 	failure := p.filter.Check(p.Result)
@@ -85,12 +85,12 @@ func patchWithReason(name string, failure *history.Failure) string {
 }
 
 // recordSkip records that the promise skips what it has received, and replies to an update.
-func (h *Handle) recordSkip(p *Promise, failure *history.Failure, patch string) {
-	h.decide(&history.PatchApplied{Patch: patch})
+func (ib *Inbox) recordSkip(p *Promise, failure *history.Failure, patch string) {
+	ib.x.handle.decide(&history.PatchApplied{Patch: patch})
 	one := p.got.untaken()
 	one.Skipped = strings.TrimPrefix(patch, skipName(p))
 	one.Outstanding = !one.Update
-	s := &h.x.skips // earlier episodes keep the old slice
+	s := &ib.skips // earlier episodes keep the old slice
 	s.newest = append([]history.Untaken{one}, s.newest...)
 	if last := len(s.newest) - 1; last == history.MaxSkipped {
 		if !s.newest[last].Update && !slices.ContainsFunc(s.newest[:last], func(u history.Untaken) bool { return !u.Update }) {
@@ -99,7 +99,7 @@ func (h *Handle) recordSkip(p *Promise, failure *history.Failure, patch string) 
 		s.newest = s.newest[:last]
 	}
 	if u, ok := p.got.(*Update); ok {
-		h.reply(u, nil, failure)
+		ib.x.updates.reply(u, nil, failure)
 	}
 }
 
@@ -127,21 +127,20 @@ func (s *skips) listed(level int) []history.Untaken {
 
 // skipSettled reports whether the first settled promise has skipped what it has received. It then
 // has the next arrival of its queue, or waits again.
-func (h *Handle) skipSettled() bool {
-	x := h.x
-	p := x.settled[0]
+func (ib *Inbox) skipSettled() bool {
+	p := ib.x.settled[0]
 	if p.filter == nil {
 		return false
 	}
-	failure, patch := x.whySkip(p)
+	failure, patch := ib.whySkip(p)
 	if failure == nil {
-		x.skips.noteTaken(p)
+		ib.skips.noteTaken(p)
 		return false
 	}
-	h.recordSkip(p, failure, patch)
+	ib.recordSkip(p, failure, patch)
 	// Each wait gets what the one behind it has received, so that they keep their order.
 	q, last := p.queue, 0
-	for i, behind := range x.settled {
+	for i, behind := range ib.x.settled {
 		if i > 0 && behind.queue == q && q.handle == nil {
 			p.got, p.Result = behind.got, behind.Result
 			p, last = behind, i
@@ -152,7 +151,7 @@ func (h *Handle) skipSettled() bool {
 		p.Result = p.got.input()
 		return true
 	}
-	x.settled = slices.Delete(x.settled, last, last+1)
+	ib.x.settled = slices.Delete(ib.x.settled, last, last+1)
 	q.undelivered--
 	q.waitFirst(p)
 	return true
@@ -160,13 +159,12 @@ func (h *Handle) skipSettled() bool {
 
 // skipUnread skips what waits with a filter have received in the history, where the code had none, if
 // the code has not looked at it yet.
-func (h *Handle) skipUnread() {
-	x := h.x
-	if !x.skips.unchecked || x.replay.active && x.nextSkip() == "" {
+func (ib *Inbox) skipUnread() {
+	if !ib.skips.unchecked || ib.x.replay.active && ib.nextSkip() == "" {
 		return
 	}
-	x.skips.unchecked = x.replay.active
-	for _, all := range []*arrivals{&x.events, &x.updates.arrivals} {
+	ib.skips.unchecked = ib.x.replay.active
+	for _, all := range []*arrivals{&ib.events, &ib.x.updates.arrivals} {
 		var unread []*Promise
 		for _, p := range all.unread {
 			if p.filter != nil {
@@ -174,16 +172,16 @@ func (h *Handle) skipUnread() {
 			}
 		}
 		for _, p := range unread {
-			failure, patch := x.whySkip(p)
+			failure, patch := ib.whySkip(p)
 			if failure == nil || !p.filter.Reopen() {
 				continue
 			}
-			h.recordSkip(p, failure, patch)
+			ib.recordSkip(p, failure, patch)
 			p.dropUnread()
 			q := all.queue(p.queue.key) // the old one may have been dropped
 			q.name, p.queue = p.queue.name, q
 			if len(q.arrived) > 0 {
-				x.receive(q, p)
+				ib.receive(q, p)
 			} else {
 				q.waitFirst(p)
 			}

@@ -20,7 +20,7 @@ const maxDescribed, maxStacks, maxFrames = 1000, 50, 20
 func (x *Execution) answerStack() (history.Payload, *history.Failure, error) {
 	s := history.Stack{Queries: slices.Sorted(maps.Keys(x.queries))}
 	if !x.ended && x.next != nil {
-		s.Updates, s.Coroutines = x.handledUpdates(), []history.Coroutine{x.stackOf(x.next)}
+		s.Updates, s.Coroutines = x.updates.handledUpdates(), []history.Coroutine{x.stackOf(x.next)}
 		for i, c := range x.coroutines {
 			switch {
 			case c.ended:

@@ -15,12 +15,12 @@ func TestStackQuery(t *testing.T) {
 	ran := 0
 	program := func(h *Handle) (history.Payload, *history.Failure) {
 		done := false
-		h.Receive("go", func(*Promise) { done = true })
+		h.Inbox().Receive("go", func(*Promise) { done = true })
 		h.Go(func() { ran++ })
 		for range 3 {
 			h.Go(func() { ran++; waitUntil(h, &done) })
 		}
-		h.Go(func() { h.pauseBefore("local"); waitUntil(h, &done) })
+		h.Go(func() { h.x.locals.pauseBefore("local"); waitUntil(h, &done) })
 		h.Go(func() { ran++ })
 		waitUntil(h, &done)
 		return nil, nil
@@ -30,7 +30,7 @@ func TestStackQuery(t *testing.T) {
 		arrives history.Body
 		want    string
 	}{
-		{&history.ExecutionStarted{}, "1 engine.(*Handle).Wait 2, 3 engine.(*Handle).Wait 2, 1 engine.(*Handle).pauseBefore 1, 1  0, ran 4"},
+		{&history.ExecutionStarted{}, "1 engine.(*Handle).Wait 2, 3 engine.(*Handle).Wait 2, 1 engine.(*Locals).pauseBefore 1, 1  0, ran 4"},
 		{nil, "1 engine.(*Handle).Wait 2, 3 engine.(*Handle).Wait 2, 1 engine.(*Handle).Wait 2, ran 5"},
 		{&history.EventRaised{Name: "go"}, "ran 5"},
 	} {

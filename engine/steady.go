@@ -45,8 +45,8 @@ func (o *origins) readClock(nanos int64) {
 }
 
 // NoteNewID says that the code has made an ID.
-func (h *Handle) NoteNewID(id string) {
-	if o := &h.x.keys.origins; h.MayDecide() {
+func (ks *Keys) NoteNewID(id string) {
+	if o := &ks.steps.origins; ks.x.handle.MayDecide() {
 		o.fresh = append(slices.Delete(o.fresh, 0, len(o.fresh)/maxFreshIDs), id)
 	}
 }

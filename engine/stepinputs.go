@@ -21,6 +21,21 @@ import (
 //
 // Nothing here decides anything: it only parks.
 
+// InputChecks compares the input of a step with the recorded one, so that no step gets the result of another. It also
+// gives a step that is tried again the input of its first attempt.
+type InputChecks struct {
+	x *Execution
+	// recall gives a step its recorded input.
+	recall recall
+	held   heldInputs
+	// build and displaced are for comparing inputs on replay.
+	build     build
+	displaced displaced
+}
+
+// InputChecks returns the part of the execution that compares the inputs of its steps.
+func (h *Handle) InputChecks() *InputChecks { return &h.x.inputs }
+
 // readableInputs are [Inputs] that know the codec. Without them, a payload is compared as it is.
 type readableInputs interface {
 	encryptedInputs
@@ -50,7 +65,7 @@ type recordedInput struct {
 }
 
 // SetBuild says which build runs the code. Later episodes record that.
-func (x *Execution) SetBuild(b history.Build) { x.build = build{id: b} }
+func (x *Execution) SetBuild(b history.Build) { x.inputs.build = build{id: b} }
 
 // build is the code that runs.
 type build struct {
@@ -60,16 +75,16 @@ type build struct {
 }
 
 // nameBuild gives the build to the first step of a new episode.
-func (x *Execution) nameBuild(e *history.Event) {
-	b := &x.build
-	if b.id == 0 || b.named == x.episodePosition() || x.level < history.BuildLevel {
+func (ic *InputChecks) nameBuild(e *history.Event) {
+	b := &ic.build
+	if b.id == 0 || b.named == ic.x.episodePosition() || ic.x.rules.level < history.BuildLevel {
 		return
 	}
 	_, acts := history.IntentOf(e.Body)
 	if _, pauses := history.BeginsLocal(e.Body); !acts && !pauses && e.Body.Kind() != history.KindLocalTaskRun {
 		return
 	}
-	if b.named = x.episodePosition(); b.extra == nil {
+	if b.named = ic.x.episodePosition(); b.extra == nil {
 		b.extra = b.id.Extra()
 	}
 	if len(e.Extra) == 0 {
@@ -79,35 +94,34 @@ func (x *Execution) nameBuild(e *history.Event) {
 	}
 }
 
-// NeedsComparer reports whether the decision that the code is about to make needs [Handle.CompareInput].
-func (h *Handle) NeedsComparer(decision history.Body) bool {
-	return h.x.replay.active || h.MayRepeat() || h.x.displaced.groups != nil || len(history.PayloadOf(decision)) >= smallInputBytes
+// NeedsComparer reports whether the decision that the code is about to make needs [KeptSteps.CompareInput].
+func (ic *InputChecks) NeedsComparer(decision history.Body) bool {
+	return ic.x.replay.active || ic.x.kept.MayRepeat() || ic.displaced.groups != nil || len(history.PayloadOf(decision)) >= smallInputBytes
 }
 
 // checkInput is called before each decision. It does not return if the step would get the result of another, or repeat its
 // effect. It reports whether a replay will need the whole input of a new step.
-func (h *Handle) checkInput(body history.Body) (needsWhole bool) {
-	x := h.x
+func (ic *InputChecks) checkInput(body history.Body) (needsWhole bool) {
 	intent, acts := history.IntentOf(body)
 	if !acts {
 		return false
 	}
-	step := askedStep{group: x.groupOf(intent), body: body, input: history.PayloadOf(body), inputs: x.inputsOf(body)}
-	if !x.isFirstAttempt(body) {
+	step := askedStep{group: ic.groupOf(intent), body: body, input: history.PayloadOf(body), inputs: ic.x.keys.inputsOf(body)}
+	if !ic.isFirstAttempt(body) {
 		return false
 	}
-	r, whole := &x.replay, x.needsWhole(step)
+	r, whole := &ic.x.replay, ic.needsWhole(step)
 	if !r.active {
-		h.checkNewInput(step)
+		ic.checkNewInput(step)
 		return whole
 	}
-	if r.cursor == len(r.recorded) || !sameDecision(r.recorded[r.cursor], history.Event{ID: x.nextID, Body: body}) {
+	if r.cursor == len(r.recorded) || !sameDecision(r.recorded[r.cursor], history.Event{ID: ic.x.nextID, Body: body}) {
 		return false
 	}
 	if e := r.recorded[r.cursor]; e.Omitted == 0 {
-		h.checkRecordedInput(step, recordedInput{payload: history.PayloadOf(e.Body)})
+		ic.checkRecordedInput(step, recordedInput{payload: history.PayloadOf(e.Body)})
 	} else if sum, ok := e.OmittedSum(); ok && !step.input.Encrypted() {
-		h.checkRecordedInput(step, recordedInput{sum: sum, key: keyOf(e.Body), onlySum: true})
+		ic.checkRecordedInput(step, recordedInput{sum: sum, key: keyOf(e.Body), onlySum: true})
 	}
 	return false
 }
@@ -130,88 +144,85 @@ const (
 )
 
 // needsWhole is called once for a step. It reports whether a replay must get an input that it would otherwise omit.
-func (x *Execution) needsWhole(step askedStep) bool {
+func (ic *InputChecks) needsWhole(step askedStep) bool {
 	size := len(step.input)
 	switch {
 	case size < smallInputBytes:
 		return false
 	case step.input.Encrypted() || !step.isPlain(): // its sum says nothing
 		return true
-	case size > maxWholeInputBytes || x.displaced.wholeBytes+size > maxWholeInputsBytes:
+	case size > maxWholeInputBytes || ic.displaced.wholeBytes+size > maxWholeInputsBytes:
 		return false
 	}
-	x.displaced.wholeBytes += size
+	ic.displaced.wholeBytes += size
 	return true
 }
 
 // isFirstAttempt is called once for a decision. Further attempts get the input of the first one. An undo that waits for
 // its input has none to compare.
-func (x *Execution) isFirstAttempt(body history.Body) bool {
+func (ic *InputChecks) isFirstAttempt(body history.Body) bool {
 	if task, ok := body.(*history.TaskScheduled); ok && task.SinceFirst > 0 {
 		return false
 	}
-	if in := x.recall.input; x.recall.decision == body {
+	if in := ic.recall.input; ic.recall.decision == body {
 		if in.begun {
 			return false
 		}
 		in.begun = true
 	}
-	return x.recall.stop == nil
+	return ic.recall.stop == nil
 }
 
 // checkLocalInput is checkInput for a local activity. It is called before each of its decisions. The first one that says
 // anything about the input counts, which may be a pause.
-func (h *Handle) checkLocalInput(task *LocalTask) {
-	x := h.x
-	if task.checked || task.Attempt > 1 || x.recall.stop != nil {
+func (ic *InputChecks) checkLocalInput(task *LocalTask) {
+	if task.checked || task.Attempt > 1 || ic.recall.stop != nil {
 		return
 	}
-	step := askedStep{x.groupOf(history.LocalIntent(task.Name, "")), &task.LocalTaskRun, task.Input, task.Compare, task}
-	r := &x.replay
+	step := askedStep{ic.groupOf(history.LocalIntent(task.Name, "")), &task.LocalTaskRun, task.Input, task.Compare, task}
+	r := &ic.x.replay
 	if !r.active {
 		task.checked = true
-		h.checkNewInput(step)
+		ic.checkNewInput(step)
 		return
 	}
 	var note *history.LocalNote
-	if x.nextBeginsLocal(task.Name) {
-		note = x.noteAt(r.cursor).Begins
-	} else if r.cursor < len(r.recorded) && sameDecision(r.recorded[r.cursor], history.Event{ID: x.nextID, Body: step.body}) {
-		note = x.noteAt(r.cursor).Local
+	if ic.x.locals.nextBeginsLocal(task.Name) {
+		note = ic.x.noteAt(r.cursor).Begins
+	} else if r.cursor < len(r.recorded) && sameDecision(r.recorded[r.cursor], history.Event{ID: ic.x.nextID, Body: step.body}) {
+		note = ic.x.noteAt(r.cursor).Local
 	}
 	if task.checked = note != nil; note == nil {
 		return
 	}
 	if note.Digest == "" {
-		h.checkRecordedInput(step, recordedInput{payload: note.Input})
+		ic.checkRecordedInput(step, recordedInput{payload: note.Input})
 	} else if digest, _, sums := task.digestedInput(true); digest == note.Digest {
 		if sum, ok, _ := sums.Hash(note.Input); ok { // or its key is gone
-			h.checkRecordedInput(step, recordedInput{sum: sum, key: history.ParseStepKey(note.Key), onlySum: true})
+			ic.checkRecordedInput(step, recordedInput{sum: sum, key: history.ParseStepKey(note.Key), onlySum: true})
 		}
 	}
 }
 
-func (x *Execution) groupOf(intent history.Intent) stepGroup {
-	return stepGroup{intent.Group(), x.current.purpose.undoes != nil}
+func (ic *InputChecks) groupOf(intent history.Intent) stepGroup {
+	return stepGroup{intent.Group(), ic.x.current.purpose.undoes != nil}
 }
 
 // checkNewInput checks a step beyond the history.
-func (h *Handle) checkNewInput(step askedStep) {
-	x := h.x
-	earlier := x.displaced.groups[step.group]
+func (ic *InputChecks) checkNewInput(step askedStep) {
+	earlier := ic.displaced.groups[step.group]
 	if earlier == nil {
 		return
 	}
-	asked, _ := h.split(step, step.input)
-	if in := earlier.recorded.find(x.withSums(asked.parts, step)); in != nil {
-		h.stopForInput(step, in.event, fmt.Sprintf("#%d %s %q", in.id, step.body.Kind(), step.group.Name),
+	asked, _ := ic.split(step, step.input)
+	if in := earlier.recorded.find(ic.withSums(asked.parts, step)); in != nil {
+		ic.stopForInput(step, in.event, fmt.Sprintf("#%d %s %q", in.id, step.body.Kind(), step.group.Name),
 			"a new step with the input of that one, to which it has passed another input"+changedOrder)
 	}
 }
 
 // checkRecordedInput checks the step that the next recorded decision stands for.
-func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
-	x := h.x
+func (ic *InputChecks) checkRecordedInput(step askedStep, recorded recordedInput) {
 	var was, is splitter
 	if recorded.onlySum {
 		sum := step.sum()
@@ -220,57 +231,57 @@ func (h *Handle) checkRecordedInput(step askedStep, recorded recordedInput) {
 		}
 		was.parts, is.parts = parts{wholePath: recorded.sum}, parts{wholePath: sum}
 		if !recorded.key.IsZero() {
-			was.parts[keyPath], is.parts[keyPath] = xxhash.Sum64(recorded.key[:]), x.keySum(step)
+			was.parts[keyPath], is.parts[keyPath] = xxhash.Sum64(recorded.key[:]), ic.keySum(step)
 		}
 	} else {
 		if bytes.Equal(recorded.payload, step.input) || bytes.Equal(step.plain(recorded.payload), step.plain(step.input)) {
 			return
 		}
 		var readable, alsoReadable bool
-		was, readable = h.split(step, recorded.payload)
-		if is, alsoReadable = h.split(step, step.input); !readable || !alsoReadable {
+		was, readable = ic.split(step, recorded.payload)
+		if is, alsoReadable = ic.split(step, step.input); !readable || !alsoReadable {
 			return
 		}
 	}
-	r := &x.replay
+	r := &ic.x.replay
 	event := r.recordedAt + r.cursor
-	stop := func(why string) { h.stopForInput(step, event, history.Describe(r.recorded[r.cursor]), why) }
-	if x.mustRepeatInput(step, recorded) {
+	stop := func(why string) { ic.stopForInput(step, event, history.Describe(r.recorded[r.cursor]), why) }
+	if ic.mustRepeatInput(step, recorded) {
 		stop(sameBuild)
 	}
-	h.StopIfCodecFailed()
+	ic.x.handle.StopIfCodecFailed()
 	a, b := shared(was.parts, is.parts)
 	if maps.Equal(a, b) {
 		return
 	}
-	if earlier := x.displaced.groups[step.group]; earlier != nil {
-		if in := earlier.recorded.find(x.withSums(is.parts, step)); in != nil {
+	if earlier := ic.displaced.groups[step.group]; earlier != nil {
+		if in := earlier.recorded.find(ic.withSums(is.parts, step)); in != nil {
 			stop(fmt.Sprintf("with the input that event %d has", in.event+1) + changedOrder)
 		}
 		if in := earlier.asked.find(was.parts); in != nil {
 			stop(fmt.Sprintf("and has passed the recorded input to the step of event %d", in.event+1) + changedOrder)
 		}
 	}
-	if x.displaced.lists.haveBoth(a, b, step.plain) {
+	if ic.displaced.lists.haveBoth(a, b, step.plain) {
 		stop("for another item of a list that the run has got" + changedOrder)
 	}
 	if !recorded.onlySum {
-		x.displaced.add(step.group, x.nextID, event, a, b)
+		ic.displaced.add(step.group, ic.x.nextID, event, a, b)
 		return
 	}
 	for _, path := range []uint64{wholePath, keyPath} { // either one finds the input
 		if a[path] != b[path] {
-			x.displaced.add(step.group, x.nextID, event, parts{path: a[path]}, parts{path: b[path]})
+			ic.displaced.add(step.group, ic.x.nextID, event, parts{path: a[path]}, parts{path: b[path]})
 		}
 	}
 }
 
 // mustRepeatInput reports whether only nondeterministic code can have computed another input than the recorded one.
-func (x *Execution) mustRepeatInput(step askedStep, recorded recordedInput) bool {
+func (ic *InputChecks) mustRepeatInput(step askedStep, recorded recordedInput) bool {
 	// An undo, and a step after a rewind, may have got their inputs from the history. And a rewind or a fork often follows
 	// a repair that needs no new program, such as that of a setting.
-	if x.build.id == 0 || step.group.undoes || !x.rewound.IsZero() || x.identity.Execution != x.started.ExecutionID ||
-		!slices.ContainsFunc(x.replay.recorded[:x.replay.cursor+1], func(e history.Event) bool { return e.Build() == x.build.id }) {
+	if ic.build.id == 0 || step.group.undoes || !ic.x.rewound.IsZero() || ic.x.identity.Execution != ic.x.started.ExecutionID ||
+		!slices.ContainsFunc(ic.x.replay.recorded[:ic.x.replay.cursor+1], func(e history.Event) bool { return e.Build() == ic.build.id }) {
 		return false
 	}
 	inputs, ok := step.inputs.(readableInputs)
@@ -297,25 +308,24 @@ const (
 )
 
 // stopForInput parks the execution. The text shows no more of an input than the history does.
-func (h *Handle) stopForInput(step askedStep, event int, recorded, why string) {
-	x := h.x
-	x.fail(&history.NondeterminismError{
+func (ic *InputChecks) stopForInput(step askedStep, event int, recorded, why string) {
+	ic.x.fail(&history.NondeterminismError{
 		EventIndex: event,
 		Recorded:   recorded,
-		Decided:    history.Describe(history.Event{ID: x.nextID, Body: step.body}) + ", " + why,
+		Decided:    history.Describe(history.Event{ID: ic.x.nextID, Body: step.body}) + ", " + why,
 		Site:       cmp.Or(callSite(), endOfProgram),
 		OtherOrder: true,
 	})
-	x.blockForever()
+	ic.x.blockForever()
 }
 
 // split takes an input of the step apart. One that cannot be read has no parts: its key may be gone, or its type.
-func (h *Handle) split(step askedStep, input history.Payload) (_ splitter, readable bool) {
-	s := splitter{origins: &h.x.keys.origins, now: h.x.now, sparse: !step.isPlain()}
+func (ic *InputChecks) split(step askedStep, input history.Payload) (_ splitter, readable bool) {
+	s := splitter{origins: &ic.x.keys.steps.origins, now: ic.x.now, sparse: !step.isPlain()}
 	text := step.plain(input)
 	if readable = !text.Encrypted(); s.sparse && len(input) > 0 {
 		decoded, err := step.inputs.(readableInputs).AsJSON(input)
-		h.StopIfCodecFailed()
+		ic.x.handle.StopIfCodecFailed()
 		text, readable = decoded, err == nil
 	}
 	if readable {
@@ -348,18 +358,18 @@ func (s askedStep) sum() uint64 {
 }
 
 // keySum stands for the key that the step would get if no equal one came before it.
-func (x *Execution) keySum(s askedStep) uint64 {
+func (ic *InputChecks) keySum(s askedStep) uint64 {
 	kind := s.body.Kind()
 	if s.local != nil {
 		kind = history.KindTaskScheduled
 	}
-	key := new(stepKeys).firstFree(x.digest(x.keys.salt, kind, s.group.Name, s.input, s.inputs))
+	key := new(stepKeys).firstFree(ic.x.keys.digest(ic.x.keys.steps.salt, kind, s.group.Name, s.input, s.inputs))
 	return xxhash.Sum64(key[:])
 }
 
 // withSums returns a copy of the parts of a step that also finds the steps of which only sums are known.
-func (x *Execution) withSums(p parts, s askedStep) parts {
-	all := parts{wholePath: s.sum(), keyPath: x.keySum(s)}
+func (ic *InputChecks) withSums(p parts, s askedStep) parts {
+	all := parts{wholePath: s.sum(), keyPath: ic.keySum(s)}
 	maps.Copy(all, p)
 	return all
 }

@@ -16,6 +16,16 @@ import (
 // then. A rewind lists the keys that the history loses. So a step that is redone on purpose gets the next key, and one
 // that the rewind has kept gets its old one from the leader.
 
+// Keys gives steps their idempotency keys, children their instance IDs, and the code the seed of its own IDs.
+type Keys struct {
+	x        *Execution
+	steps    stepKeys
+	children childIDs
+}
+
+// Keys returns the part of the execution that derives its keys and IDs.
+func (h *Handle) Keys() *Keys { return &h.x.keys }
+
 // stepKeys derives the keys of an execution.
 type stepKeys struct {
 	// seed is zero if the steps have the keys of their places. ids is the seed of the IDs, and zero until the execution
@@ -36,7 +46,7 @@ type stepKeys struct {
 	// inherited has the [inheritedIDs] of the run. knowsInherited is set once they are read.
 	inherited      map[string]string
 	knowsInherited bool
-	// requests are the keys of [Handle.NewKey].
+	// requests are the keys of [Keys.NewKey].
 	requests *stepKeys
 }
 
@@ -55,33 +65,33 @@ type KeyInputs interface {
 	ForKey(history.Payload) (plain, secret []byte)
 }
 
-// DerivesKeys reports whether the next step may get a new key from its input. Then it needs [Handle.CompareInput], unless
+// DerivesKeys reports whether the next step may get a new key from its input. Then it needs [KeptSteps.CompareInput], unless
 // equal values have equal bytes.
-func (h *Handle) DerivesKeys() bool {
-	return !h.x.keys.ids.IsZero() && (!h.x.replay.active || h.x.replaysFullTurn())
+func (ks *Keys) DerivesKeys() bool {
+	return !ks.steps.ids.IsZero() && (!ks.x.replay.active || ks.x.replaysFullTurn())
 }
 
 // IDSeed returns what the code's new IDs and random numbers follow from.
-func (h *Handle) IDSeed() [sha256.Size]byte {
-	if x := h.x; !x.keys.ids.IsZero() && !x.isFork() {
-		return sha256.Sum256(x.keys.ids[:])
+func (ks *Keys) IDSeed() [sha256.Size]byte {
+	if !ks.steps.ids.IsZero() && !ks.x.isFork() {
+		return sha256.Sum256(ks.steps.ids[:])
 	}
-	return sha256.Sum256([]byte(h.x.self.Execution))
+	return sha256.Sum256([]byte(ks.x.self.Execution))
 }
 
 func (x *Execution) isFork() bool { return x.self.Execution != x.started.ExecutionID }
 
 // noteSeeds reads the events of an episode before its code runs.
-func (x *Execution) noteSeeds(arrived []history.Event) {
-	k := &x.keys
+func (ks *Keys) noteSeeds(arrived []history.Event) {
+	k := &ks.steps
 	for _, e := range arrived {
 		switch b := e.Body.(type) {
 		case *history.ExecutionStarted:
-			if x.started == nil {
+			if ks.x.started == nil {
 				k.seed = e.Seed()
 			}
 		case *history.ExecutionRewound:
-			note := x.noteOf(e)
+			note := ks.x.noteOf(e)
 			if b.Fork != "" || note.MoreLostKeys {
 				k.salt = b.Execution
 			}
@@ -93,21 +103,21 @@ func (x *Execution) noteSeeds(arrived []history.Event) {
 }
 
 // forkKeys is called where a fork begins. What is open there runs again, with a key of the fork.
-func (x *Execution) forkKeys() {
-	x.keys.forkedAt = x.nextID
-	for _, p := range x.pending {
+func (ks *Keys) forkKeys() {
+	ks.steps.forkedAt = ks.x.nextID
+	for _, p := range ks.x.pending {
 		if step := p.purpose.does; step != nil && p.kind == activityPromise && len(step.tries) > 0 {
-			step.key = stepKey{x.self.Instance, history.TaskKey(x.self.Execution, step.tries[0])}
+			step.key = stepKey{ks.x.self.Instance, history.TaskKey(ks.x.self.Execution, step.tries[0])}
 		}
 	}
-	if task := x.notes.local; task != nil {
+	if task := ks.x.notes.local; task != nil {
 		task.call.hasKey = false
 	}
 }
 
 // recordSeed is called for the record of the rules.
-func (x *Execution) recordSeed(e *history.Event) {
-	switch r, k := &x.replay, &x.keys; {
+func (ks *Keys) recordSeed(e *history.Event) {
+	switch r, k := &ks.x.replay, &ks.steps; {
 	case r.active:
 		k.ids = r.recorded[r.cursor].Seed()
 	case r.redone != nil:
@@ -117,147 +127,146 @@ func (x *Execution) recordSeed(e *history.Event) {
 	case !k.seed.IsZero():
 		k.ids = k.seed.ForIDs()
 	}
-	if !x.keys.ids.IsZero() && !x.replay.active {
-		e.Extra = append(slices.Clip(e.Extra), x.keys.ids.Extra()...)
+	if !ks.steps.ids.IsZero() && !ks.x.replay.active {
+		e.Extra = append(slices.Clip(e.Extra), ks.steps.ids.Extra()...)
 	}
 }
 
 // keyDecision is called for each decision. It gives an activity its key, and returns [history.Note].Key.
-func (x *Execution) keyDecision(e *history.Event) (noted string) {
-	k := &x.keys
+func (ks *Keys) keyDecision(e *history.Event) (noted string) {
+	k := &ks.steps
 	kept := k.kept
 	k.kept = nil
 	switch b := e.Body.(type) {
 	case *history.PatchApplied:
 		if history.EditionOf(b) > 0 {
-			x.recordSeed(e)
-		} else if _, pauses := history.BeginsLocal(b); pauses && x.notes.local != nil {
-			x.keyLocalPause()
+			ks.recordSeed(e)
+		} else if _, pauses := history.BeginsLocal(b); pauses && ks.x.notes.local != nil {
+			ks.keyLocalPause()
 		}
 	case *history.LocalTaskRun:
-		x.keyLocalRun()
+		ks.keyLocalRun()
 	case *history.SubOrchestrationInstanceCreated:
 		k.tieFresh(history.KeyOfChild(b.Instance))
 	case *history.TaskScheduled:
 		first := e.ID - b.SinceFirst
 		switch {
-		case x.replay.active:
-			b.Key = x.replay.recorded[x.replay.cursor].Body.(*history.TaskScheduled).Key
+		case ks.x.replay.active:
+			b.Key = ks.x.replay.recorded[ks.x.replay.cursor].Body.(*history.TaskScheduled).Key
 		case b.SinceFirst > 0:
 			b.Key = k.of(first)
 		case kept == nil && b.Retry.AwaitsRepair(): // it only waits, and must not count as a call without an input
-			b.Key = x.newKey(history.KindTimerCreated, b.Name, nil, nil)
+			b.Key = ks.newKey(history.KindTimerCreated, b.Name, nil, nil)
 		case kept == nil:
-			b.Key = x.newKey(b.Kind(), b.Name, b.Input, x.inputsOf(b))
+			b.Key = ks.newKey(b.Kind(), b.Name, b.Input, ks.inputsOf(b))
 		}
 		if b.SinceFirst == 0 {
 			k.take(first, b.Key)
 			k.tieFresh(b.Key)
 		}
-		return x.keyStep(e.ID, b, kept)
+		return ks.keyStep(e.ID, b, kept)
 	}
 	return ""
 }
 
-// inputsOf returns what [Handle.CompareInput] has said for a decision, or nil.
-func (x *Execution) inputsOf(decision history.Body) Inputs {
-	if x.kept.next == decision {
-		return x.kept.inputs
+// inputsOf returns what [KeptSteps.CompareInput] has said for a decision, or nil.
+func (ks *Keys) inputsOf(decision history.Body) Inputs {
+	if ks.x.kept.decisions.next == decision {
+		return ks.x.kept.decisions.inputs
 	}
 	return nil
 }
 
 // keyLocal gives a local activity its key before its first attempt runs, unless a rewind has kept one.
-func (x *Execution) keyLocal(task *LocalTask) {
+func (ks *Keys) keyLocal(task *LocalTask) {
 	if task.Attempt == 1 && task.call.found == nil && !task.call.hasKey {
-		x.giveKey(task, x.newKey(history.KindTaskScheduled, task.Name, task.Input, task.Compare))
+		ks.giveKey(task, ks.newKey(history.KindTaskScheduled, task.Name, task.Input, task.Compare))
 	}
 }
 
-func (x *Execution) giveKey(task *LocalTask, key history.StepKey) {
+func (ks *Keys) giveKey(task *LocalTask, key history.StepKey) {
 	if !key.IsZero() && !task.call.hasKey {
 		task.Key, task.call.hasKey = key.String(), true
-		x.keys.take(task.ID, key)
-		x.keys.tieFresh(key)
+		ks.steps.take(task.ID, key)
+		ks.steps.tieFresh(key)
 	}
 }
 
 // keyLocalPause records the key in the pause before an attempt, which may act and leave no other trace.
-func (x *Execution) keyLocalPause() {
-	task := x.notes.local
-	if x.replay.active && !x.keys.ids.IsZero() {
-		if note := x.noteAt(x.replay.cursor).Begins; note != nil {
-			x.giveKey(task, history.ParseStepKey(note.Key))
+func (ks *Keys) keyLocalPause() {
+	task := ks.x.notes.local
+	if ks.x.replay.active && !ks.steps.ids.IsZero() {
+		if note := ks.x.noteAt(ks.x.replay.cursor).Begins; note != nil {
+			ks.giveKey(task, history.ParseStepKey(note.Key))
 		}
-	} else if x.recall.begins != nil && task.call.hasKey {
-		x.recall.begins.Key = task.Key
+	} else if ks.x.inputs.recall.begins != nil && task.call.hasKey {
+		ks.x.inputs.recall.begins.Key = task.Key
 	}
 }
 
 // keyLocalRun is called for the decision that records an attempt.
-func (x *Execution) keyLocalRun() {
-	task, step := x.notes.local, x.current.purpose.does
+func (ks *Keys) keyLocalRun() {
+	task, step := ks.x.notes.local, ks.x.current.purpose.does
 	key := task.Key
-	if x.replay.active && (step != nil || !x.keys.ids.IsZero()) {
-		if note := x.noteAt(x.replay.cursor).Local; note != nil {
+	if ks.x.replay.active && (step != nil || !ks.steps.ids.IsZero()) {
+		if note := ks.x.noteAt(ks.x.replay.cursor).Local; note != nil {
 			key = cmp.Or(note.Key, task.call.name)
 		}
 	}
-	x.giveKey(task, history.ParseStepKey(key))
+	ks.giveKey(task, history.ParseStepKey(key))
 	if step != nil {
-		step.key = stepKey{x.self.Instance, key}
+		step.key = stepKey{ks.x.self.Instance, key}
 	}
 }
 
 // nameChild gives a child its ID in an execution that has a seed.
-func (x *Execution) nameChild(child *history.SubOrchestrationInstanceCreated) {
+func (ks *Keys) nameChild(child *history.SubOrchestrationInstanceCreated) {
 	var key history.StepKey
-	if r := &x.replay; !r.active {
-		key = x.newKey(child.Kind(), child.Name, child.Input, x.inputsOf(child))
+	if r := &ks.x.replay; !r.active {
+		key = ks.newKey(child.Kind(), child.Name, child.Input, ks.inputsOf(child))
 	} else if r.cursor < len(r.recorded) {
 		recorded, _ := history.IntentOf(r.recorded[r.cursor].Body)
 		key = history.KeyOfChild(recorded.Target)
 	}
-	x.keys.take(x.nextID, key)
+	ks.steps.take(ks.x.nextID, key)
 	if child.Instance, child.Generated = key.Child(), true; key.IsZero() { // the code differs from the history
-		child.Instance = history.ChildInstance(x.self.Execution, x.nextID)
+		child.Instance = history.ChildInstance(ks.x.self.Execution, ks.x.nextID)
 	}
 }
 
 // NewKey returns a key for a request that has its key in its input, or false if the execution has no seed. It records the
 // key. Code that runs again after a rewind gets the same keys again, so that the rewind recognizes the request.
-func (h *Handle) NewKey(request history.Payload, inputs Inputs) (key history.StepKey, ok bool) {
-	h.checkUse("start something")
-	x := h.x
+func (ks *Keys) NewKey(request history.Payload, inputs Inputs) (key history.StepKey, ok bool) {
+	ks.x.handle.checkUse("start something")
 	switch {
-	case x.keys.ids.IsZero() || x.unwinding:
-	case x.replay.active:
-		key = h.replayRequestKey()
+	case ks.steps.ids.IsZero() || ks.x.unwinding:
+	case ks.x.replay.active:
+		key = ks.replayRequestKey()
 	default:
 		var salt history.ExecutionID
-		if x.isFork() {
-			salt = x.self.Execution
+		if ks.x.isFork() {
+			salt = ks.x.self.Execution
 		}
-		key = x.keys.ofRequests().firstFree(x.digest(salt, history.KindPatchApplied, "", request, inputs))
-		h.recordRequestKey(key)
+		key = ks.steps.ofRequests().firstFree(ks.digest(salt, history.KindPatchApplied, "", request, inputs))
+		ks.recordRequestKey(key)
 	}
 	return key, !key.IsZero()
 }
 
-// replayRequestKey returns the key of [Handle.NewKey] if that is the next recorded decision. A replay also calls it before
+// replayRequestKey returns the key of [Keys.NewKey] if that is the next recorded decision. A replay also calls it before
 // each step, because a later release may send a key of its own.
-func (h *Handle) replayRequestKey() (key history.StepKey) {
-	if r := &h.x.replay; r.active && r.cursor < len(r.recorded) && !h.x.unwinding {
+func (ks *Keys) replayRequestKey() (key history.StepKey) {
+	if r := &ks.x.replay; r.active && r.cursor < len(r.recorded) && !ks.x.unwinding {
 		if p, ok := r.recorded[r.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, patches.RequestKey) {
 			key = history.ParseStepKey(p.Patch[len(patches.RequestKey):])
-			h.recordRequestKey(key)
+			ks.recordRequestKey(key)
 		}
 	}
 	return key
 }
 
-func (h *Handle) recordRequestKey(key history.StepKey) {
-	h.x.keys.ofRequests().take(h.decide(&history.PatchApplied{Patch: patches.RequestKey + key.String()}), key)
+func (ks *Keys) recordRequestKey(key history.StepKey) {
+	ks.steps.ofRequests().take(ks.x.handle.decide(&history.PatchApplied{Patch: patches.RequestKey + key.String()}), key)
 }
 
 func (k *stepKeys) ofRequests() *stepKeys {
@@ -268,43 +277,43 @@ func (k *stepKeys) ofRequests() *stepKeys {
 }
 
 // newKey returns the key for a new step, or the zero value if the execution has no seed. inputs may be nil.
-func (x *Execution) newKey(kind history.Kind, name string, input history.Payload, inputs Inputs) history.StepKey {
-	k := &x.keys
+func (ks *Keys) newKey(kind history.Kind, name string, input history.Payload, inputs Inputs) history.StepKey {
+	k := &ks.steps
 	if k.ids.IsZero() {
 		return history.StepKey{}
 	}
 	salt := k.salt
-	if cmp.Or(x.childIDs.rewound, x.started.ExecutionID) != x.identity.Execution {
-		salt = x.identity.Execution // the event of the rewind has not arrived yet, and with it the keys that are taken
+	if cmp.Or(ks.children.rewound, ks.x.started.ExecutionID) != ks.x.identity.Execution {
+		salt = ks.x.identity.Execution // the event of the rewind has not arrived yet, and with it the keys that are taken
 	}
-	return k.firstFree(x.digest(salt, kind, name, input, inputs))
+	return k.firstFree(ks.digest(salt, kind, name, input, inputs))
 }
 
 // digest returns what all equal steps of the execution share.
-func (x *Execution) digest(salt history.ExecutionID, kind history.Kind, name string, input history.Payload, inputs Inputs) (sum [sha256.Size]byte) {
+func (ks *Keys) digest(salt history.ExecutionID, kind history.Kind, name string, input history.Payload, inputs Inputs) (sum [sha256.Size]byte) {
 	var secret []byte
 	if inputs, ok := inputs.(KeyInputs); ok {
 		input, secret = inputs.ForKey(input)
 	}
 	var room [256]byte
-	head := append(append(room[:0], x.keys.seed[:]...), byte(kind))
+	head := append(append(room[:0], ks.steps.seed[:]...), byte(kind))
 	for _, part := range [...]string{string(secret), string(salt), name} {
 		head = append(binary.AppendUvarint(head, uint64(len(part))), part...)
 	}
 	hash := sha256.New()
 	hash.Write(head)
-	hash.Write(x.keys.forKey(input, x.now, x.inherited(inputs)))
+	hash.Write(ks.steps.forKey(input, ks.x.now, ks.inherited(inputs)))
 	hash.Sum(sum[:0])
 	return sum
 }
 
-func (x *Execution) inherited(inputs Inputs) map[string]string {
-	if k := &x.keys; !k.knowsInherited {
-		if input := (askedStep{inputs: inputs}).plain(x.started.Input); !input.Encrypted() {
+func (ks *Keys) inherited(inputs Inputs) map[string]string {
+	if k := &ks.steps; !k.knowsInherited {
+		if input := (askedStep{inputs: inputs}).plain(ks.x.started.Input); !input.Encrypted() {
 			k.inherited, k.knowsInherited = inheritedIDs(input), true
 		}
 	}
-	return x.keys.inherited
+	return ks.steps.inherited
 }
 
 // firstFree returns the first key of a digest that is not taken.

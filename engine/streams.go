@@ -21,13 +21,13 @@ func (h *Handle) Publish(item history.Published) {
 // RepeatsItem reports whether readers have an item from before a rewind. Otherwise the caller publishes it.
 func (h *Handle) RepeatsItem(item history.Published, inputs Inputs) bool {
 	x := h.x
-	if h.checkUse("publish to a stream"); h.Quiet() || !x.kept.again {
+	if h.checkUse("publish to a stream"); h.Quiet() || !x.kept.decisions.again {
 		return false
 	}
-	d := h.findSame(nil, history.NoID, history.Intent{Name: item.Stream}, item.Value, inputs, func(history.InstanceID) bool { return true })
+	d := h.x.kept.findSame(nil, history.NoID, history.Intent{Name: item.Stream}, item.Value, inputs, func(history.InstanceID) bool { return true })
 	if d != nil {
 		d.repeated = true
-		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: history.NoID, Ref: d.Ref})
+		x.kept.decisions.repeats = append(x.kept.decisions.repeats, history.Repeat{ID: history.NoID, Ref: d.Ref})
 	}
 	return d != nil
 }
@@ -35,15 +35,15 @@ func (h *Handle) RepeatsItem(item history.Published, inputs Inputs) bool {
 // noteWaking is called with each event that arrives.
 func (x *Execution) noteWaking(e history.Event) {
 	switch kind := e.Body.Kind(); {
-	case !x.kept.hasItems:
+	case !x.kept.decisions.hasItems:
 	case kind == history.KindOrchestratorStarted:
-		x.kept.returnedUntil = x.position + x.noteOf(e).Returned
-	case x.position <= x.kept.returnedUntil:
-		x.kept.again = true
+		x.kept.decisions.returnedUntil = x.position + x.noteOf(e).Returned
+	case x.position <= x.kept.decisions.returnedUntil:
+		x.kept.decisions.again = true
 	case kind == history.KindEntityLockGranted, kind == history.KindPlaceGranted: // the code needs a new one to claim its steps
-		x.kept.again = x.approval.required
+		x.kept.decisions.again = x.locals.approval.required
 	case !isUnnoticed(e):
-		x.kept.again = x.noteOf(e).Again
+		x.kept.decisions.again = x.noteOf(e).Again
 	}
 }
 

@@ -11,10 +11,22 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// Checklist has the steps that a person must check, and those that join them if the execution is ended without its code.
+type Checklist struct {
+	x *Execution
+	// toCheck has the steps that a person must check, oldest first.
+	toCheck stepList
+	// inForce has the steps that sagas would undo.
+	inForce stepList
+}
+
+// Checklist returns the part of the execution that has its steps for a person to check.
+func (h *Handle) Checklist() *Checklist { return &h.x.checklist }
+
 // AskForCheck names a step for a person, until withdraw is called. It is no decision: a replay names the step again.
 // Further calls of withdraw do nothing.
-func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
-	return h.x.toCheck.add(step)
+func (cl *Checklist) AskForCheck(step history.StepToCheck) (withdraw func()) {
+	return cl.toCheck.add(step)
 }
 
 // InCallback reports whether the function that has called into this module was itself called by this module, like that of
@@ -61,7 +73,7 @@ func (l *stepList) add(step history.StepToCheck) (remove func()) {
 
 // some returns the newest or the oldest steps in their order, and counts the others. Steps to check need the newest: a
 // person may have dismissed the oldest, and they would hide all new ones. Steps in force need the oldest, so that one
-// which is named stays named; see [Handle.InForceIsFull].
+// which is named stays named; see [Checklist.InForceIsFull].
 func (l *stepList) some(newest bool) []history.StepToCheck {
 	if l.steps == nil || l.cached != nil {
 		return l.cached
@@ -84,36 +96,36 @@ func (l *stepList) some(newest bool) []history.StepToCheck {
 
 // KeepInForce notes a step that a saga would undo. If the execution is ended without its code before release is
 // called, a person must check the step. step is nil if it has no decisions.
-func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {
+func (cl *Checklist) KeepInForce(step *SagaStep, what string) (release func()) {
 	named := history.StepToCheck{Step: what, TaskID: history.NoID, Cause: history.NotUndone}
 	if step != nil && len(step.tries) > 0 {
 		named.TaskID = step.tries[0]
 	}
-	return h.x.inForce.add(named)
+	return cl.inForce.add(named)
 }
 
-// KeepForForcedEnd is like [Handle.KeepInForce] for any other work.
-func (h *Handle) KeepForForcedEnd(step history.StepToCheck) (release func()) {
-	return h.x.inForce.add(step)
+// KeepForForcedEnd is like [Checklist.KeepInForce] for any other work.
+func (cl *Checklist) KeepForForcedEnd(step history.StepToCheck) (release func()) {
+	return cl.inForce.add(step)
 }
 
-// InForceIsFull reports whether a further step of [Handle.KeepInForce] would only be counted.
-func (h *Handle) InForceIsFull() bool {
-	return h.x.inForce.steps != nil && h.x.inForce.steps.Len() >= history.MaxToCheck
+// InForceIsFull reports whether a further step of [Checklist.KeepInForce] would only be counted.
+func (cl *Checklist) InForceIsFull() bool {
+	return cl.inForce.steps != nil && cl.inForce.steps.Len() >= history.MaxToCheck
 }
 
 // Unlist sets [history.Note].Unlisted for a task that is scheduled next.
-func (h *Handle) Unlist(task *history.TaskScheduled) {
-	h.checkUse("start something")
-	if !h.x.unwinding {
-		h.x.current.unlisted = task
+func (cl *Checklist) Unlist(task *history.TaskScheduled) {
+	cl.x.handle.checkUse("start something")
+	if !cl.x.unwinding {
+		cl.x.current.unlisted = task
 	}
 }
 
-// keepLocalInForce is [Handle.KeepInForce] for a step whose first attempt runs inside [Handle.Do], where the episode may end.
-func (h *Handle) keepLocalInForce(task *LocalTask) (release func()) {
-	if step := h.x.current.purpose.does; step == nil || len(step.tries) > 0 {
+// keepLocalInForce is [Checklist.KeepInForce] for a step whose first attempt runs inside [Handle.Do], where the episode may end.
+func (cl *Checklist) keepLocalInForce(task *LocalTask) (release func()) {
+	if step := cl.x.current.purpose.does; step == nil || len(step.tries) > 0 {
 		return func() {}
 	}
-	return h.KeepInForce(nil, "activity "+strconv.Quote(task.Name))
+	return cl.KeepInForce(nil, "activity "+strconv.Quote(task.Name))
 }

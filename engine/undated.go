@@ -45,14 +45,14 @@ func (c clockTimes) has(text string) bool {
 }
 
 // noteRewoundTimes is called with the events of an episode before its code runs.
-func (x *Execution) noteRewoundTimes(arrived []history.Event) {
+func (kp *KeptSteps) noteRewoundTimes(arrived []history.Event) {
 	for _, e := range arrived {
 		if _, ok := e.Body.(*history.ExecutionRewound); !ok {
 			continue
 		}
-		x.kept.times = clockTimes{}
-		for _, t := range x.noteOf(e).Times {
-			x.kept.times.add(t.Time)
+		kp.decisions.times = clockTimes{}
+		for _, t := range kp.x.noteOf(e).Times {
+			kp.decisions.times.add(t.Time)
 		}
 	}
 }

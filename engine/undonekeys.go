@@ -17,29 +17,29 @@ type stepKey struct {
 
 // keyStep is called for each try of an activity. If that is a step of a saga, it notes the key that the leader gives it.
 // After a rewind, the decision alone may not tell that; then keyStep returns the key for the note.
-func (x *Execution) keyStep(id int32, task *history.TaskScheduled, kept *keptDecision) (noted string) {
-	if !x.replay.active {
-		task.Tags = x.withUndoneKey(task.Tags)
+func (ks *Keys) keyStep(id int32, task *history.TaskScheduled, kept *keptDecision) (noted string) {
+	if !ks.x.replay.active {
+		task.Tags = ks.withUndoneKey(task.Tags)
 	}
-	step, first := x.current.purpose.does, id-task.SinceFirst
+	step, first := ks.x.current.purpose.does, id-task.SinceFirst
 	switch {
 	case step == nil:
-	case first < x.keys.forkedAt:
-		step.key = stepKey{x.self.Instance, history.TaskKey(x.self.Execution, first)}
+	case first < ks.steps.forkedAt:
+		step.key = stepKey{ks.x.self.Instance, history.TaskKey(ks.x.self.Execution, first)}
 	case len(step.tries) > 0:
 	case !task.Key.IsZero():
-		step.key = stepKey{x.self.Instance, task.Key.String()}
-	case x.replay.active:
-		key := x.noteAt(x.replay.cursor).Key
-		if cmp.Or(x.childIDs.rewound, x.self.Execution) == x.self.Execution { // release 0.6 has noted no keys
-			key = cmp.Or(key, history.TaskKey(x.self.Execution, id))
+		step.key = stepKey{ks.x.self.Instance, task.Key.String()}
+	case ks.x.replay.active:
+		key := ks.x.noteAt(ks.x.replay.cursor).Key
+		if cmp.Or(ks.children.rewound, ks.x.self.Execution) == ks.x.self.Execution { // release 0.6 has noted no keys
+			key = cmp.Or(key, history.TaskKey(ks.x.self.Execution, id))
 		}
-		step.key = stepKey{x.self.Instance, key}
+		step.key = stepKey{ks.x.self.Instance, key}
 	case kept != nil:
-		step.key = stepKey{x.self.Instance, kept.Key}
+		step.key = stepKey{ks.x.self.Instance, kept.Key}
 		return kept.Key
 	default:
-		if step.key = (stepKey{x.self.Instance, history.TaskKey(x.identity.Execution, id)}); x.identity.Execution != x.self.Execution {
+		if step.key = (stepKey{ks.x.self.Instance, history.TaskKey(ks.x.identity.Execution, id)}); ks.x.identity.Execution != ks.x.self.Execution {
 			return step.key.key
 		}
 	}
@@ -47,21 +47,21 @@ func (x *Execution) keyStep(id int32, task *history.TaskScheduled, kept *keptDec
 }
 
 // noteOldKey is called for the outcome of an activity. An operator may have given it that of another step, with its key.
-func (x *Execution) noteOldKey(id int32, outcome history.Event) {
-	if p := x.pending[id]; p != nil && p.purpose.does != nil && outcome.HasNote() {
+func (ks *Keys) noteOldKey(id int32, outcome history.Event) {
+	if p := ks.x.pending[id]; p != nil && p.purpose.does != nil && outcome.HasNote() {
 		step := &p.purpose.does.key
-		step.key = cmp.Or(x.noteOf(outcome).Key, step.key)
+		step.key = cmp.Or(ks.x.noteOf(outcome).Key, step.key)
 	}
 }
 
 // withUndoneKey returns the tags of an activity that the code calls now. It does not change the map.
-func (x *Execution) withUndoneKey(tags map[string]string) map[string]string {
-	step := x.current.purpose.undoneKey
+func (ks *Keys) withUndoneKey(tags map[string]string) map[string]string {
+	step := ks.x.current.purpose.undoneKey
 	if step == nil || step.key == "" {
 		return tags
 	}
 	with := make(map[string]string, len(tags)+1)
 	maps.Copy(with, tags)
-	with[history.UndoneKeyTag] = string(x.identity.Hub) + "/" + string(step.instance) + "/" + step.key
+	with[history.UndoneKeyTag] = string(ks.x.identity.Hub) + "/" + string(step.instance) + "/" + step.key
 	return with
 }

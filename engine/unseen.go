@@ -7,16 +7,16 @@ import (
 )
 
 // unseenIn returns [history.Episode].Unseen. The events of the episode have positions above since.
-func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, since int) history.Unseen {
+func (ib *Inbox) unseenIn(episode history.Episode, arrived []history.Event, since int) history.Unseen {
 	set := episode.Unseen
 	var behindEnd []arrival
 	if episode.Completion() != nil {
-		since, behindEnd = 0, x.eventsBehindEnd(arrived)
+		since, behindEnd = 0, ib.eventsBehindEnd(arrived)
 	}
 	if end := episode.Completion(); end != nil && end.Status != history.ContinuedAsNew {
-		set = x.withManyEvents(set, len(behindEnd))
+		set = ib.withManyEvents(set, len(behindEnd))
 	}
-	events, updates := x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since)
+	events, updates := ib.unseenSince(&ib.events, since), ib.unseenSince(&ib.x.updates.arrivals, since)
 	if startBytesOf(events, updates, behindEnd) == 0 {
 		return set
 	}
@@ -24,28 +24,28 @@ func (x *Execution) unseenIn(episode history.Episode, arrived []history.Event, s
 		set.Add(false, newer)
 	}
 	for _, a := range events {
-		set.Add(false, x.events.total-1-a.order()+len(behindEnd))
+		set.Add(false, ib.events.total-1-a.order()+len(behindEnd))
 	}
 	for _, a := range updates {
-		set.Add(true, x.updates.arrivals.total-1-a.order())
+		set.Add(true, ib.x.updates.arrivals.total-1-a.order())
 	}
 	return set
 }
 
 // unseenSoFar returns what the server must know if it ends the run before the next episode.
-func (x *Execution) unseenSoFar() history.Unseen {
-	if x.ended {
+func (ib *Inbox) unseenSoFar() history.Unseen {
+	if ib.x.ended {
 		return nil
 	}
-	return x.withManyEvents(x.unseenUpdates(), 0)
+	return ib.withManyEvents(ib.unseenUpdates(), 0)
 }
 
 // withManyEvents adds the unseen events to a set, if they are more than an episode lists. The history has behind more
 // events, which the code has not reached.
-func (x *Execution) withManyEvents(set history.Unseen, behind int) history.Unseen {
-	of := &x.events
+func (ib *Inbox) withManyEvents(set history.Unseen, behind int) history.Unseen {
+	of := &ib.events
 	var settled []arrival
-	for _, p := range x.settled {
+	for _, p := range ib.x.settled {
 		if p.queue != nil && p.queue.arrivals == of {
 			settled = append(settled, p.got)
 		}
@@ -69,12 +69,12 @@ func (x *Execution) withManyEvents(set history.Unseen, behind int) history.Unsee
 }
 
 // unseenUpdates returns the updates that the server refuses if it ends the run before the next episode.
-func (x *Execution) unseenUpdates() (set history.Unseen) {
-	if x.hasOldRules() {
+func (ib *Inbox) unseenUpdates() (set history.Unseen) {
+	if ib.x.rules.hasOldRules() {
 		return nil
 	}
-	of := &x.updates.arrivals
-	for _, a := range x.unseenIf(of, func(a arrival) bool { return a.order() >= of.total-history.MaxUnseenUpdates }) {
+	of := &ib.x.updates.arrivals
+	for _, a := range ib.unseenIf(of, func(a arrival) bool { return a.order() >= of.total-history.MaxUnseenUpdates }) {
 		set.Add(true, of.total-1-a.order())
 	}
 	return set
@@ -82,8 +82,8 @@ func (x *Execution) unseenUpdates() (set history.Unseen) {
 
 // startBytes returns the size of the start with which an event or an update can move on to the next run. A replay has
 // it only if the code has not seen the message in the episode of its arrival.
-func (x *Execution) startBytes(e history.Event) int {
-	if !e.HasNote() || x.hasOldRules() && e.Body.Kind() == history.KindEventRaised {
+func (ib *Inbox) startBytes(e history.Event) int {
+	if !e.HasNote() || ib.x.rules.hasOldRules() && e.Body.Kind() == history.KindEventRaised {
 		return 0
 	}
 	return len(e.Extra)
@@ -99,29 +99,29 @@ func startBytesOf(lists ...[]arrival) (sum int) {
 }
 
 // countRecordedStarts adds the starts that an episode leaves in the history to the size of that.
-func (x *Execution) countRecordedStarts(since int) {
-	if !x.hasOldRules() {
-		x.historyBytes += startBytesOf(x.unseenSince(&x.events, since), x.unseenSince(&x.updates.arrivals, since))
+func (ib *Inbox) countRecordedStarts(since int) {
+	if !ib.x.rules.hasOldRules() {
+		ib.x.historyBytes += startBytesOf(ib.unseenSince(&ib.events, since), ib.unseenSince(&ib.x.updates.arrivals, since))
 	}
 }
 
 // unseen returns the arrivals that the code has not seen, in arrival order.
-func (x *Execution) unseen(of *arrivals) []arrival { return x.unseenSince(of, 0) }
+func (ib *Inbox) unseen(of *arrivals) []arrival { return ib.unseenSince(of, 0) }
 
 // unseenSince returns those of them that are above a position.
-func (x *Execution) unseenSince(of *arrivals, position int) []arrival {
-	return x.unseenIf(of, func(a arrival) bool { return a.position() > position })
+func (ib *Inbox) unseenSince(of *arrivals, position int) []arrival {
+	return ib.unseenIf(of, func(a arrival) bool { return a.position() > position })
 }
 
 // unseenIf returns those of them that are recent. All that have come after a recent one must be recent, too.
-func (x *Execution) unseenIf(of *arrivals, recent func(arrival) bool) (left []arrival) {
+func (ib *Inbox) unseenIf(of *arrivals, recent func(arrival) bool) (left []arrival) {
 	for i := len(of.kept) - 1; i >= 0 && recent(of.kept[i]); i-- {
 		left = append(left, of.kept[i])
 	}
 	for i := len(of.unread) - 1; i >= 0 && recent(of.unread[i].got); i-- {
 		left = append(left, of.unread[i].got)
 	}
-	for _, p := range x.settled {
+	for _, p := range ib.x.settled {
 		if p.queue != nil && p.queue.arrivals == of && recent(p.got) {
 			left = append(left, p.got)
 		}

@@ -10,10 +10,10 @@ import (
 // awaitingEvents returns an execution of code that can wait for events by name.
 func awaitingEvents(t *testing.T, code func(h *Handle, await func(string))) *Execution {
 	x := New(func(h *Handle) (history.Payload, *history.Failure) {
-		h.BeginEdition(2)
+		h.Rules().BeginEdition(2)
 		code(h, func(name string) {
 			got := false
-			h.Receive(name, func(p *Promise) { got = h.Read(p) })
+			h.Inbox().Receive(name, func(p *Promise) { got = h.Inbox().Read(p) })
 			h.Wait(func() bool { return got })
 		})
 		return nil, nil
@@ -64,13 +64,13 @@ func TestStartCountsWhileItsMessageWaits(t *testing.T) {
 
 func TestWaitingUpdateWithAStartOutlastsItsHandler(t *testing.T) {
 	code := func(h *Handle, await func(string)) {
-		handle := func(u *Update) { h.Reply(u, nil, nil) }
-		h.HandleUpdates("ask", handle)
-		resume := h.PauseHandlers()
+		handle := func(u *Update) { h.Updates().Reply(u, nil, nil) }
+		h.Updates().HandleUpdates("ask", handle)
+		resume := h.Updates().PauseHandlers()
 		await("go")
-		h.RemoveHandler("ask")
+		h.Updates().RemoveHandler("ask")
 		resume()
-		h.HandleUpdates("ask", handle)
+		h.Updates().HandleUpdates("ask", handle)
 		await("never")
 	}
 	recorded := episodeWith(&history.ExecutionStarted{}, &history.UpdateRequested{Name: "ask", Request: "with"},

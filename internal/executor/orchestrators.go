@@ -202,7 +202,7 @@ func (e *Orchestrators) giveVersion(ctx context.Context, req contract.EpisodeReq
 	messages := len(req.Arrived) - 1 // behind OrchestratorStarted
 	req.Arrived = req.Arrived[:min(len(req.Arrived), 2)]
 	episode, err := e.episodeOf(ctx, req, func(h *engine.Handle) (history.Payload, *history.Failure) {
-		h.Patched(contract.DefaultVersionPatch)
+		h.Rules().Patched(contract.DefaultVersionPatch)
 		h.ContinueAsNew(h.Started().Input, version)
 		return nil, nil
 	})
