@@ -77,8 +77,8 @@ func (rp *Repairs) prepareJob(ctx context.Context, r *JobRequest) (matched int64
 		wait, _ := history.ParseWait(r.Filter.WaitsFor) // Fitting has checked it
 		r.Change.Activity = wait.Target
 	}
-	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
-		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
+	if to, sent := &r.Filter.Created.To, r.Identity.Sent; !sent.IsZero() && (to.IsZero() || to.After(sent)) { // a dry run has no such time
+		*to = sent // not those that the job itself starts
 	}
 	r.Change = rp.runs.limitToFormatLevel(withGuard(r.Change)) // a node of the previous release may run the job
 	counts, err := rp.runs.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})

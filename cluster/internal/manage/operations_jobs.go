@@ -26,7 +26,6 @@ func (m *Rooms) bindJobs(h api.Handlers) {
 		return api.StartedJob{ID: string(r.ID), Matched: matched}, err
 	})
 	api.Bind(h, api.PreviewJob, func(ctx context.Context, c api.Call, p api.JobPreviewParams) (api.JobPreview, error) {
-		c.Identity.Sent = m.Diagnosis.clock()
 		answer, err := m.Repairs.previewJob(ctx, jobRequest(ctx, c, p.JobParams), cmp.Or(max(p.MaxPlans, 0), defaultPlans))
 		if refusal := checkConsent(p.JobParams); refusal != nil {
 			answer.Refusal = preview.Sentences(refusal.Error())
