@@ -8,7 +8,8 @@ import (
 
 // Call describes a call of a [Client] for interceptors.
 type Call struct {
-	// Operation says what the call does: "start", "raise", "signal", "wait", and so on.
+	// Operation says what the call does: "start", "raise", "signal", "wait", and so on. For an operation of package
+	// api, it has the words of its name, such as "list-instances".
 	// Package otelreprise uses it in the names of spans, so it is stable.
 	Operation string
 	// TaskHub and Instance say which instance or entity the call is about. Instance is empty

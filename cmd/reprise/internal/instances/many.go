@@ -32,9 +32,7 @@ type many struct {
 const manyHelp = `
 
 With an ID, --dry-run says what the command would do. If it is not possible or would change
-nothing, --dry-run says why (exit code 5).` + filtersHelp
-
-const filtersHelp = `
+nothing, --dry-run says why (exit code 5).
 
 With filters instead of an ID, the command changes all orchestrations that fit them and were
 created before the command. --dry-run shows them first. It asks before it deletes, ends or repeats any, and
