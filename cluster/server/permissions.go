@@ -18,16 +18,15 @@ import (
 // What calls need. The task hub of a call is in its metadata, except that a call about an attempt of
 // an activity has it in its token.
 var (
-	public      = access.Need{Where: access.Public}
-	anyCaller   = access.Need{Where: access.Somewhere}
-	reader      = access.Need{Role: access.Read}
-	worker      = access.Need{Role: access.Work}
-	operator    = access.Need{Role: access.Operate}
-	admin       = access.Need{Role: access.Administer}
-	readsNodes  = access.Need{Role: access.Read, Where: access.Somewhere}
-	readerOfAll = access.Need{Role: access.Read, Where: access.Everywhere}
-	adminOfAll  = access.Need{Role: access.Administer, Where: access.Everywhere}
-	backsUp     = access.Need{Role: access.Backup, Where: access.Everywhere}
+	public     = access.Need{Where: access.Public}
+	anyCaller  = access.Need{Where: access.Somewhere}
+	reader     = access.Need{Role: access.Read}
+	worker     = access.Need{Role: access.Work}
+	operator   = access.Need{Role: access.Operate}
+	admin      = access.Need{Role: access.Administer}
+	readsNodes = access.Need{Role: access.Read, Where: access.Somewhere}
+	adminOfAll = access.Need{Role: access.Administer, Where: access.Everywhere}
+	backsUp    = access.Need{Role: access.Backup, Where: access.Everywhere}
 
 	answers     = access.Need{Role: access.Work, Follows: true}
 	readsBackup = access.Need{Role: access.Backup, Where: access.Everywhere, Follows: true}
