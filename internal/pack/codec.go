@@ -25,11 +25,28 @@ type Codec struct {
 	Left int
 	// Depth is for a type that contains itself: how many of its values are around the present one.
 	Depth int
+
+	// passed counts the fields behind the last one. needed is its value at the last [Codec.NeededIf] that was true.
+	passed, needed int
 }
 
 // NewRecord begins to write a record with the given number of fields. size is how many bytes to reserve.
 func NewRecord(size, fields int) *Codec {
 	return &Codec{W: NewWriter(size, fields), Left: fields}
+}
+
+// BeginRecord begins to write a record whose fields c has counted. size is how many bytes to reserve.
+//
+// The zero Codec neither writes nor reads, and only counts the fields that it is given. So a type with many optional
+// fields lists them twice to the same Codec, and calls BeginRecord in between; see [Codec.NeededIf].
+func (c *Codec) BeginRecord(size int) { *c = Codec{W: NewWriter(size, c.needed), Left: c.needed} }
+
+// NeededIf says whether the field that was listed last must be written, and so all before it. It matters only while c
+// counts.
+func (c *Codec) NeededIf(needed bool) {
+	if needed {
+		c.needed = c.passed
+	}
 }
 
 // OpenRecord begins to read a record.
@@ -91,6 +108,7 @@ func Count(always int, set ...bool) int {
 // Next counts a field off. It returns false behind the last one.
 func (c *Codec) Next() bool {
 	if c.Left == 0 {
+		c.passed++
 		return false
 	}
 	c.Left--
