@@ -87,7 +87,7 @@ func TestCheckFinds(t *testing.T) {
 		"an orphan piece": {"a piece without its row: history", func(s *mapStore) { s.Set(rows.PieceKey(historyKey(anAddress, "x1", 0), 1), rows.PieceValue(1, nil)) }},
 		"waits for nothing": {"waits for nothing", func(s *mapStore) {
 			a := NewAddress(7, "default", "idle")
-			c := &Record{Execution: "x9", Status: history.Running, LastID: history.NoID, NextMessage: 1}
+			c := &Record{Execution: "x9", Status: history.Running, LastID: history.NoID, InboxUse: InboxUse{NextMessage: 1}}
 			s.Set(a.RecordKey(), c.Encode())
 		}},
 	}

@@ -314,7 +314,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		note.Strays = r.strays.All
 	}
 	if p.Operation == "" {
-		note.Releases = r.allReleases()
+		note.Releases = r.Releases.allReleases()
 	}
 	if note.Strays != nil || note.QueueAge != 0 || len(note.Releases) > 0 {
 		m.Event.Extra = note.Extra()

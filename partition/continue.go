@@ -94,7 +94,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
 	next.repeated, next.rewoundUpdates = r.repeated, r.rewoundUpdates
-	next.Writer, next.Release, next.OtherReleases = r.Writer, r.Release, r.OtherReleases
+	next.Writer, next.Releases.Last, next.Releases.Others = r.Writer, r.Releases.Last, r.Releases.Others
 	next.EndingChildren = hasFormer
 	next.Ancestors, next.FirstCreated = r.Ancestors, r.FirstCreated
 	next.Chosen, next.Input, next.ParentRun = r.Chosen, r.Input, r.ParentRun

@@ -342,7 +342,7 @@ func TestDealUsedIDs(t *testing.T) {
 		return NewAddress(evenly(partitions)(history.SlotOf("default", id)), "default", id)
 	}
 	for i := range 20 {
-		if err := KeepGeneration(s, secret, in(2, i), &Record{Name: "pay", Status: history.Completed, Generation: 1, Chosen: true}, Expired); err != nil {
+		if err := KeepGeneration(s, secret, in(2, i), &Record{Name: "pay", Status: history.Completed, Lineage: Lineage{Generation: 1, Chosen: true}}, Expired); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -361,7 +361,7 @@ func TestDealManyLists(t *testing.T) {
 	s := newMapStore()
 	for i := range 3 * maxDealtTallies {
 		a := NewAddress(1, "default", history.InstanceID(fmt.Sprint(i)))
-		r := &Record{Name: fmt.Sprint("name-", i%(maxDealtTallies+1)), Listing: ListingOf(history.Completed, false), Bytes: 10}
+		r := &Record{Name: fmt.Sprint("name-", i%(maxDealtTallies+1)), Listing: ListingOf(history.Completed, false), HistoryUse: HistoryUse{Bytes: 10}}
 		s.rows[string(a.RecordKey())], s.rows[string(listKey(a, r, r.Listing))] = r.Encode(), rows.EmptyValue
 	}
 	dealt, err := tryDeal(s, 1, 2)

@@ -26,8 +26,8 @@ type Earlier struct {
 // record returns what the record of the execution said about its history.
 func (e Earlier) record() *Record {
 	return &Record{
-		Execution: e.ID, HistoryOf: e.historyOf, Status: history.ContinuedAsNew, Listing: ToBeListed, // so Bytes is right
-		Episodes: e.episodes, Events: e.Events, Bytes: e.Bytes, Saved: e.saved, SavedSent: e.savedSent, Untaken: e.carried,
+		Execution: e.ID, Rewinds: Rewinds{HistoryOf: e.historyOf}, Status: history.ContinuedAsNew, Listing: ToBeListed, // so Bytes is right
+		HistoryUse: HistoryUse{Episodes: e.episodes, Events: e.Events, Bytes: e.Bytes, Saved: e.saved, SavedSent: e.savedSent}, Messages: Messages{Untaken: e.carried},
 	}
 }
 

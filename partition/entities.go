@@ -64,7 +64,7 @@ func NewEntityRecord(a Address, execution history.ExecutionID, before *Record, n
 	name, _ := a.ID.Entity()
 	r := &Record{
 		Execution: execution, Name: "@" + name, Status: history.Running, Created: now, Updated: now,
-		LastID: history.NoID, NextMessage: 1, Entity: &Entity{},
+		LastID: history.NoID, InboxUse: InboxUse{NextMessage: 1}, Entity: &Entity{},
 	}
 	if before != nil { // an entry must not delete and write the same key
 		r.NextMessage = before.NextMessage

@@ -236,7 +236,7 @@ func TestValidateSections(t *testing.T) {
 		{"of nothing", granted, []history.Event{unlock(2, 1), lock(3)}, "over 0 entities"},
 	}
 	for _, test := range tests {
-		r := &Record{Execution: "x1", LastID: 1, Sections: 1}
+		r := &Record{Execution: "x1", LastID: 1, OpenWork: OpenWork{Sections: 1}}
 		ep := history.Episode{Decided: test.decided}
 		err := Validate(r, ep)
 		if err == nil {

@@ -168,7 +168,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	s.Delete(marker)
 	r.Status = history.Running
 	r.measure(f.past.Rows)
-	r.recallLooks(f.past.Rows)
+	r.Looks.recallLooks(f.past.Rows)
 	if err := r.recallUntaken(f.past.Rows); err != nil {
 		return fx, err
 	}

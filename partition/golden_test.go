@@ -34,27 +34,25 @@ var (
 func stored() map[string][2][]byte {
 	record := &Record{
 		Execution: "0123456789abcdef0123456789abcdef", Name: "order.fulfil", Version: "2", Status: history.Running,
-		Created: at(0), Updated: at(5), Completed: at(9), ScheduledStart: at(-1), Episodes: 3, Events: 9, LastID: 4,
-		Activities: 2, Timers: 1, Stored: 1, NextMessage: 300, Ready: true, StartArmed: true,
-		Parked:   Parked{Cause: Nondeterministic, Name: "order.fulfil", Version: "2", Reason: "a diff"},
-		Children: 2, Parent: &history.ParentInstance{Name: "shop.day", Instance: "day-1", Execution: "ff", TaskID: 5}, Awaits: []string{"approved", "paid"}, Buffered: 7, FirstExecution: "01", Deadline: at(600),
-		Calls: 3, Sections: 1, Entity: &Entity{LockedBy: &history.ParentInstance{Name: "shop.pay", Instance: "pay-1", Execution: "fe", TaskID: 6}, Modified: at(6), State: 2, Pieces: 3, LastState: 4, Scheduled: 5, NextSignal: 6, Listed: true},
+		Created: at(0), Updated: at(5), Completed: at(9), ScheduledStart: at(-1), HistoryUse: HistoryUse{Episodes: 3, Events: 9}, LastID: 4,
+		OpenWork: OpenWork{Activities: 2, Timers: 1, Children: 2, Calls: 3, Sections: 1}, InboxUse: InboxUse{Stored: 1, NextMessage: 300}, Ready: true, StartArmed: true,
+		Parked: Parked{Cause: Nondeterministic, Name: "order.fulfil", Version: "2", Reason: "a diff"}, Parent: &history.ParentInstance{Name: "shop.day", Instance: "day-1", Execution: "ff", TaskID: 5}, Messages: Messages{Awaits: []string{"approved", "paid"}, Buffered: 7}, Lineage: Lineage{FirstExecution: "01"}, Deadline: at(600), Entity: &Entity{LockedBy: &history.ParentInstance{Name: "shop.pay", Instance: "pay-1", Execution: "fe", TaskID: 6}, Modified: at(6), State: 2, Pieces: 3, LastState: 4, Scheduled: 5, NextSignal: 6, Listed: true},
 		CustomStatus: math.MaxUint64, Tags: map[string]string{"b": "2", "a": "1"}, Trace: history.Trace{Parent: "00-1-2-01"},
 	}
-	limited := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Activities: 3, Limited: 2}
-	waiting := &Record{Execution: "ff", Name: "@o", LastID: history.NoID, Stored: 2, Entity: &Entity{Scheduled: 1}, StoredBytes: 70000, ScheduledBytes: 3}
+	limited := &Record{Execution: "ff", Name: "o", LastID: history.NoID, OpenWork: OpenWork{Activities: 3, Limited: 2}}
+	waiting := &Record{Execution: "ff", Name: "@o", LastID: history.NoID, InboxUse: InboxUse{Stored: 2, StoredBytes: 70000, ScheduledBytes: 3}, Entity: &Entity{Scheduled: 1}}
 	locked := &Record{Execution: "ff", Name: "@o", LastID: history.NoID, Entity: &Entity{LockedBy: record.Parent}, LockedSince: at(2)}
-	before := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Stored: 2, NextMessage: 1<<40 + 7, Prepended: 3}
-	canceled := &Record{Execution: "ff", Name: "o", LastID: history.NoID, CancelRequested: at(3), CancelReason: "enough"}
-	listed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Created: at(1), Completed: at(4), Listing: ListingOf(history.Suspended, true), Bytes: 70000, Suspended: at(3), SuspendReason: "a check"}
+	before := &Record{Execution: "ff", Name: "o", LastID: history.NoID, InboxUse: InboxUse{Stored: 2, NextMessage: 1<<40 + 7, Prepended: 3}}
+	canceled := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Ending: Ending{CancelRequested: at(3), CancelReason: "enough"}}
+	listed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Created: at(1), Completed: at(4), Listing: ListingOf(history.Suspended, true), HistoryUse: HistoryUse{Bytes: 70000}, Suspension: Suspension{Suspended: at(3), SuspendReason: "a check"}}
 	waits := []history.Wait{{Kind: history.WaitsForEvent, Target: "approved"}, {Kind: history.WaitsForTimer}}
-	rewound := &Record{Execution: "fe", Name: "o", LastID: history.NoID, HistoryOf: "ff"}
+	rewound := &Record{Execution: "fe", Name: "o", LastID: history.NoID, Rewinds: Rewinds{HistoryOf: "ff"}}
 	followed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Parent: &history.ParentInstance{Name: "@q", Instance: "@q@1", Execution: "fe", TaskID: 5, Operation: "ended"}}
-	untaken := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Buffered: 9, Untaken: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 300}, {Name: "raise", Update: true}}}
-	skipped := &Record{Execution: "ff", Name: "o", LastID: 0, Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 6, Skipped: "no number"}}}
-	retrying := &Record{Execution: "ff", Name: "o", LastID: 3, Retries: []history.CodeRetry{
+	untaken := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Messages: Messages{Buffered: 9, Untaken: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 300}, {Name: "raise", Update: true}}}}
+	skipped := &Record{Execution: "ff", Name: "o", LastID: 0, Messages: Messages{Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 6, Skipped: "no number"}}}}
+	retrying := &Record{Execution: "ff", Name: "o", LastID: 3, OpenWork: OpenWork{Retries: []history.CodeRetry{
 		{Kind: history.WaitsForActivity, Name: "charge", Decision: 3, Attempt: 3, First: at(1), Due: at(9), LastFailure: "no"},
-	}}
+	}}}
 	traced := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Trace: history.Trace{Parent: "00-1-2-01", State: "a=1"}}
 	activity := &Activity{Execution: record.Execution, Name: "card.charge", Version: "1", Episode: 2, Attempt: 3,
 		First: at(1), NextAttempt: at(4), LastFailure: "error: no", Retry: policy, LastFailed: history.Fence{Epoch: 70000, N: 12}}
@@ -101,13 +99,13 @@ func stored() map[string][2][]byte {
 		"frozen":      {MetaKey(7), Meta{Clock: at(1.5), Freeze: freeze.State{Stage: freeze.Frozen, Since: 9}, Thawed: at(1)}.Encode()},
 		"listed":      {anAddress.RecordKey(), listed.Encode()},
 		"rewound":     {anAddress.RecordKey(), rewound.Encode()},
-		"redone":      {anAddress.RecordKey(), (&Record{Execution: "fe", Name: "o", Undone: history.RedoUndone}).Encode()},
+		"redone":      {anAddress.RecordKey(), (&Record{Execution: "fe", Name: "o", Rewinds: Rewinds{Undone: history.RedoUndone}}).Encode()},
 		"kept-local":  {keptKey(intentPrefix(anAddress, local.Intent), 3), local.encode()},
 		"retrying":    {anAddress.RecordKey(), retrying.Encode()},
 		"followed":    {anAddress.RecordKey(), followed.Encode()},
 		"locked":      {anAddress.RecordKey(), locked.Encode()},
 		"skipped":     {anAddress.RecordKey(), skipped.Encode()},
-		"buffered":    {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", Buffered: 2, BufferedBytes: 70000}).Encode()},
+		"buffered":    {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", Messages: Messages{Buffered: 2, BufferedBytes: 70000}}).Encode()},
 		"untaken":     {anAddress.RecordKey(), untaken.Encode()},
 		"in-list":     {listKey(anAddress, listed, listed.Listing), encodeWaits(waits)},
 		"wait":        {waitKey(anAddress, listed, waits[0]), rows.EmptyValue},
@@ -145,13 +143,13 @@ func stored() map[string][2][]byte {
 		"grace":       {timer.Key(), rows.TimerValue(&history.AwaitedStep{TaskID: 3, Name: "ship", Child: "ship-1"})},
 		"caller":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Options: &history.TaskOptions{Caller: 1 << 63}}).Encode()},
 		"failures":    {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 4, Failures: 3}).Encode()},
-		"code-fails":  {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", Retries: []history.CodeRetry{{Kind: history.WaitsForActivity, Attempt: 4, Failures: 3}}}).Encode()},
+		"code-fails":  {anAddress.RecordKey(), (&Record{Execution: "ff", Name: "o", OpenWork: OpenWork{Retries: []history.CodeRetry{{Kind: history.WaitsForActivity, Attempt: 4, Failures: 3}}}}).Encode()},
 		"interrupted": {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, MayHaveActed: true, Interruptions: 2}).Encode()},
 		"last-panic":  {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 2, Panic: &history.Failure{Type: "panic", Stack: "f"}}).Encode()},
 		"asked":       {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, CloseBy: at(1), Canceled: true, CancelReason: "late"}).Encode()},
 		"resumes":     {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Progress: true, Resumes: true, Declared: at(1)}).Encode()},
-		"restarts":    {anAddress.RecordKey(), (&Record{Name: "order", Restarts: []history.RestartedRun{{First: "00", Last: "ff", Created: at(1)}}}).Encode()},
-		"earlier":     {anAddress.RecordKey(), (&Record{Name: "order", Earlier: []Earlier{{history.EarlierExecution{ID: "ff", Version: "2", Ended: at(1), Events: 9, Bytes: 300}, "00", 3, 20, 10, []history.Untaken{{Name: "paid", More: 2}}}}}).Encode()},
+		"restarts":    {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Restarts: []history.RestartedRun{{First: "00", Last: "ff", Created: at(1)}}}}).Encode()},
+		"earlier":     {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Earlier: []Earlier{{history.EarlierExecution{ID: "ff", Version: "2", Ended: at(1), Events: 9, Bytes: 300}, "00", 3, 20, 10, []history.Untaken{{Name: "paid", More: 2}}}}}}).Encode()},
 		"repeated":    {streamKey(anAddress, TableStreamWriters, "s", 1), (&streamWriter{Activity: "ask", Stored: 2, Repeated: true}).encode()},
 		"unsent":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, WaitedIn: 7, Waits: true}).Encode()},
 		"ready":       {readyKey(anAddress), rows.EmptyValue},
@@ -159,10 +157,10 @@ func stored() map[string][2][]byte {
 		"panicked":    {parkedKey(anAddress, Parked{Cause: Panicked, Name: "order"}), rows.EmptyValue},
 		"codec":       {parkedKey(anAddress, Parked{Cause: CodecFailed, Name: "order"}), rows.EmptyValue},
 		"reason":      {anAddress.RecordKey(), (&Record{Name: "order", Parked: Parked{Nondeterministic, "order", "2", "a diff", reason.Mismatch.With("s"), "a", "b", "c.go:1"}}).Encode()},
-		"looks":       {anAddress.RecordKey(), (&Record{Name: "order", Look: history.LooksFor("b"), Looked: []string{history.LooksFor("a")}}).Encode()},
-		"sagas":       {anAddress.RecordKey(), (&Record{Name: "order", hasSaga: true, BelowSaga: true}).Encode()},
-		"untried":     {anAddress.RecordKey(), (&Record{Name: "order", UntriedIn: 7}).Encode()},
-		"strays":      {anAddress.RecordKey(), (&Record{Name: "order", strays: &history.Strays{All: []history.Stray{{Instance: "child", Age: time.Second}, {Age: time.Minute}}}}).Encode()},
+		"looks":       {anAddress.RecordKey(), (&Record{Name: "order", Looks: Looks{Last: history.LooksFor("b"), Earlier: []string{history.LooksFor("a")}}}).Encode()},
+		"sagas":       {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{hasSaga: true, BelowSaga: true}}).Encode()},
+		"untried":     {anAddress.RecordKey(), (&Record{Name: "order", OpenWork: OpenWork{UntriedIn: 7}}).Encode()},
+		"strays":      {anAddress.RecordKey(), (&Record{Name: "order", OpenWork: OpenWork{strays: &history.Strays{All: []history.Stray{{Instance: "child", Age: time.Second}, {Age: time.Minute}}}}}).Encode()},
 		"let-fail":    {anAddress.RecordKey(), (&Record{Name: "order", LetFail: true}).Encode()},
 		"tried":       {parkedKey(anAddress, record.Parked), encodeTried([]string{"8f3a", "v2"})},
 		"answer":      {answerKey, answer},
@@ -171,13 +169,13 @@ func stored() map[string][2][]byte {
 		"purged":      {purgedKey(7, history.SlotOf(anAddress.Hub, anAddress.ID)), encodeDue(at(63))},
 		"generation":  {generationKey(history.Secret("secret"), anAddress), {1, 0, 0x91, 3}},
 		"used-id":     {generationKey(history.Secret("secret"), anAddress), generationRow{3, mark{"default", history.Completed, 63, "order", history.DigestInput(nil, []byte("42")), true, 5, 7, 9}}.encode()},
-		"chosen-id":   {anAddress.RecordKey(), (&Record{Name: "order", Generation: 1, Chosen: true, Input: history.DigestInput(nil, []byte("42")), ParentRun: 9}).Encode()},
-		"unread-kept": {anAddress.RecordKey(), (&Record{Name: "order", keepsUnread: true}).Encode()},
+		"chosen-id":   {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Generation: 1, Chosen: true, Input: history.DigestInput(nil, []byte("42")), ParentRun: 9}}).Encode()},
+		"unread-kept": {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{keepsUnread: true}}).Encode()},
 		"unread-wait": {waitKey(anAddress, &Record{Created: at(1)}, unreadWait), rows.EmptyValue},
-		"ancestors":   {anAddress.RecordKey(), (&Record{Name: "order", Ancestors: []history.InstanceID{"top", "middle"}, FirstCreated: at(1)}).Encode()},
-		"unread-set":  {anAddress.RecordKey(), (&Record{Name: "order", unreadEvents: history.Unseen{0x0f, 0x05}}).Encode()},
+		"ancestors":   {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Ancestors: []history.InstanceID{"top", "middle"}, FirstCreated: at(1)}}).Encode()},
+		"unread-set":  {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{unreadEvents: history.Unseen{0x0f, 0x05}}}).Encode()},
 		"loss":        {append(receiptsOfDay(7, dayOf(at(2))), receiptName(anAddress, lossName("ff", EventSum(history.Secret("secret"), anAddress, "Paid", []byte("42"))))...), (&Receipt{Sent: at(2), Answer: Answer{Code: 1}, lost: 2}).encode()},
-		"generations": {anAddress.RecordKey(), (&Record{Name: "order", Generation: 3}).Encode()},
+		"generations": {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{Generation: 3}}).Encode()},
 		"kept-done":   {rows.PieceKey(keptProgressKey(anAddress, "fe/3"), 0), rows.PieceValue(1, (&kept{DoneKey: "fe/3"}).encode())},
 		"purged-hash": {[]byte(hashKeys[0]), hashes[hashKeys[0]]},
 		"hashed-slot": {[]byte(hashKeys[1]), hashes[hashKeys[1]]},
@@ -185,16 +183,16 @@ func stored() map[string][2][]byte {
 		"kept":        {rows.PieceKey(keptKey(intentPrefix(anAddress, sent.Intent), 3), 0), rows.PieceValue(1, sent.encode())},
 		"kept-beat":   {rows.PieceKey(keptProgressKey(anAddress, "fe/2"), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2", Outcome: []byte("3")}).encode())},
 		"kept-events": {rows.PieceKey(untakenKey(anAddress), 0), rows.PieceValue(1, (&kept{Outcome: history.EncodeEvents([]history.Event{event(&history.EventRaised{Name: "a"}), event(&history.EventRaised{Name: "b"})})}).encode())},
-		"releases":    {anAddress.RecordKey(), (&Record{Name: "order", Writer: 7, Caller: 8}).Encode()},
-		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", repeated: true}).Encode()},
-		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2, EditionUnknown: true}).Encode()},
-		"overtaken":   {anAddress.RecordKey(), (&Record{Name: "order", RanksOvertaken: true}).Encode()},
+		"releases":    {anAddress.RecordKey(), (&Record{Name: "order", Routing: Routing{Writer: 7, Caller: 8}}).Encode()},
+		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", OpenWork: OpenWork{repeated: true}}).Encode()},
+		"messages":    {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{Backlog: []history.Untaken{{Name: "a"}}, inherited: []history.Untaken{{Name: "b"}}, moreInherited: 2}, Rules: Rules{EditionUnknown: true}}).Encode()},
+		"overtaken":   {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{RanksOvertaken: true}}).Encode()},
 		"pinned-tags": {anAddress.RecordKey(), (&Record{Name: "order", pinnedTags: []string{"ticket"}}).Encode()},
-		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
-		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", FollowsEdition: true}).Encode()},
-		"family":      {anAddress.RecordKey(), (&Record{Name: "order", Suspended: at(3), SuspendsChildren: true, Above: history.SuspendedAbove{By: "day-1", Reason: "a check"}}).Encode()},
-		"only-above":  {anAddress.RecordKey(), (&Record{Name: "order", Suspended: at(3), OnlyAbove: true, Above: history.SuspendedAbove{By: "day-1"}}).Encode()},
-		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
+		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{Edition: 2}}).Encode()},
+		"next-of-sdk": {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{FollowsEdition: true}}).Encode()},
+		"family":      {anAddress.RecordKey(), (&Record{Name: "order", Suspension: Suspension{Suspended: at(3), SuspendsChildren: true, Above: history.SuspendedAbove{By: "day-1", Reason: "a check"}}}).Encode()},
+		"only-above":  {anAddress.RecordKey(), (&Record{Name: "order", Suspension: Suspension{Suspended: at(3), OnlyAbove: true, Above: history.SuspendedAbove{By: "day-1"}}}).Encode()},
+		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", Rewinds: Rewinds{WasUnclear: true, FollowsUnclear: true}}).Encode()},
 		"kept-for-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
 			named: []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}}, kept: true,
 		}}).Encode()},
@@ -208,27 +206,27 @@ func stored() map[string][2][]byte {
 			named:   []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}},
 			inForce: []history.StepToCheck{{Step: "book", TaskID: 3, Cause: history.NotUndone}}, lastNamed: at(1), listedDay: dateOf(at(1)),
 		}}).Encode()},
-		"home":         {anAddress.RecordKey(), (&Record{Name: "order", Home: "v2"}).Encode()},
-		"outstanding":  {anAddress.RecordKey(), (&Record{Name: "order", Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Skipped: "no number", Outstanding: true}}}).Encode()},
-		"taken-until":  {anAddress.RecordKey(), (&Record{Name: "order", rewoundUpdates: at(1)}).Encode()},
-		"unseen":       {anAddress.RecordKey(), (&Record{Name: "order", unseenUpdates: history.Unseen{0x10}}).Encode()},
+		"home":         {anAddress.RecordKey(), (&Record{Name: "order", Routing: Routing{Home: "v2"}}).Encode()},
+		"outstanding":  {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Skipped: "no number", Outstanding: true}}}}).Encode()},
+		"taken-until":  {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{rewoundUpdates: at(1)}}).Encode()},
+		"unseen":       {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{unseenUpdates: history.Unseen{0x10}}}).Encode()},
 		"outbox-kept":  {rows.PieceKey(outboxKey(7, 9, 258), 0), rows.PieceValue(1, (&OutboxMessage{Hub: "default", To: "order-1", Event: event(&history.EventRaised{Name: "paid"}), KeepDropped: true}).Encode())},
 		"refuses-tags": {anAddress.RecordKey(), (&Record{Name: "order", Worker: &history.WorkerState{ReadsTags: true, RefusesTags: true}}).Encode()},
-		"quiet":        {anAddress.RecordKey(), (&Record{Name: "order", Quiet: true}).Encode()},
+		"quiet":        {anAddress.RecordKey(), (&Record{Name: "order", Rules: Rules{Quiet: true}}).Encode()},
 		"call-home":    {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Options: &history.TaskOptions{Home: "v2"}}).Encode()},
-		"named":        {anAddress.RecordKey(), (&Record{Name: "order", Release: "v2", OtherReleases: []string{"v1"}}).Encode()},
-		"overrun":      {anAddress.RecordKey(), (&Record{Name: "order", Overrun: &history.Failure{Type: history.FailureFlooded}, DroppedEvents: 2}).Encode()},
+		"named":        {anAddress.RecordKey(), (&Record{Name: "order", Releases: ReleaseNames{Last: "v2", Others: []string{"v1"}}}).Encode()},
+		"overrun":      {anAddress.RecordKey(), (&Record{Name: "order", Ending: Ending{Overrun: &history.Failure{Type: history.FailureFlooded}, DroppedEvents: 2}}).Encode()},
 		"check-day":    {waitKey(anAddress, &Record{Created: at(1)}, checkWait(dateOf(at(1)))), rows.EmptyValue},
 		"child-again":  {childKey(anAddress, 3), Child{Instance: "child", Execution: "00ff", Name: "pay", Unclear: "00aa"}.Encode()},
-		"adopted":      {anAddress.RecordKey(), (&Record{Name: "order", AdoptedInFirst: true}).Encode()},
-		"unread":       {anAddress.RecordKey(), (&Record{Name: "order", unlistedUpdates: 2, Unread: 1, OldestUnread: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}).Encode()},
-		"untaken-end":  {anAddress.RecordKey(), (&Record{Name: "order", Status: history.Completed, Buffered: 1, Untaken: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}).Encode()},
-		"guarded": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{
+		"adopted":      {anAddress.RecordKey(), (&Record{Name: "order", Lineage: Lineage{AdoptedInFirst: true}}).Encode()},
+		"unread":       {anAddress.RecordKey(), (&Record{Name: "order", Messages: Messages{unlistedUpdates: 2, Unread: 1, OldestUnread: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}}).Encode()},
+		"untaken-end":  {anAddress.RecordKey(), (&Record{Name: "order", Status: history.Completed, Messages: Messages{Buffered: 1, Untaken: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}}).Encode()},
+		"guarded": {anAddress.RecordKey(), (&Record{Name: "order", Rewinds: Rewinds{guard: &guard{
 			choices: &history.Guard{Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}, decided: true, claims: &rewind.Claims{},
 			reason: "fixed", firstNew: 4, held: 3, heldAgain: 2, unsentBytes: 300, stopped: at(5),
-		}}).Encode()},
-		"guarded-section": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, staleSection: 3}}).Encode()},
-		"guarded-items":   {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{choices: &history.Guard{}, hasItems: true}}).Encode()},
+		}}}).Encode()},
+		"guarded-section": {anAddress.RecordKey(), (&Record{Name: "order", Rewinds: Rewinds{guard: &guard{choices: &history.Guard{}, staleSection: 3}}}).Encode()},
+		"guarded-items":   {anAddress.RecordKey(), (&Record{Name: "order", Rewinds: Rewinds{guard: &guard{choices: &history.Guard{}, hasItems: true}}}).Encode()},
 		"kept-item":       {rows.PieceKey(itemKey(anAddress, item), 0), rows.PieceValue(1, (&kept{Item: &item, Input: history.Payload(`"a"`)}).encode())},
 		"kept-held": {rows.PieceKey(heldKey(anAddress, heldGroup, 3), 0), rows.PieceValue(1, (&kept{
 			Mark: rewind.NewStep(history.StepChild, "pay", "p-1"),

@@ -38,37 +38,45 @@ func (m *InboxMessage) EndsPause() bool {
 	return m.Event.Body.Kind() == history.KindOrchestratorStarted
 }
 
-// maxLooked bounds [Record].Looked. A full list stands for all names.
-const maxLooked = 32
-
-// HasLooked reports whether a look counts as one of [Record].Looked.
-func (r *Record) HasLooked(look string) bool {
-	return len(r.Looked) >= maxLooked || slices.Contains(r.Looked, look)
+// Looks says for which events the code has looked into the inbox without waiting.
+type Looks struct {
+	// Last is the [history.Episode.Look] of the last turn.
+	Last string
+	// Earlier are the ones before it, since the code has last waited.
+	Earlier []string
 }
 
-func (r *Record) noteLooks(ep history.Episode) {
+// maxLooked bounds [Looks].Earlier. A full list stands for all names.
+const maxLooked = 32
+
+// HasLooked reports whether a look counts as one of [Looks].Earlier.
+func (l *Looks) HasLooked(look string) bool {
+	return len(l.Earlier) >= maxLooked || slices.Contains(l.Earlier, look)
+}
+
+func (l *Looks) noteLooks(ep history.Episode) {
 	if !ep.Paused() {
-		r.Looked = nil
-	} else if r.Look != "" && !r.HasLooked(r.Look) {
-		r.Looked = append(slices.Clip(r.Looked), r.Look)
+		l.Earlier = nil
+	} else if l.Last != "" && !l.HasLooked(l.Last) {
+		l.Earlier = append(slices.Clip(l.Earlier), l.Last)
 	}
-	r.Look = ep.Look()
+	l.Last = ep.Look()
 }
 
 // recallLooks sets the looks as they were after these rows of the history.
-func (r *Record) recallLooks(rows [][]history.Event) {
-	r.Look, r.Looked = "", nil
+func (l *Looks) recallLooks(rows [][]history.Event) {
+	l.Last, l.Earlier = "", nil
 	for _, events := range rows {
 		if !isSteering(events) {
-			r.noteLooks(history.Episode{Decided: events})
+			l.noteLooks(history.Episode{Decided: events})
 		}
 	}
 }
 
 // RefusedEvent returns the name of an event that the instance cannot get before its code has gone on, or "".
 func (r *Record) RefusedEvent() string {
-	for _, look := range r.Looked {
-		if look != r.Look {
+	for _, look := range r.Looks.Earlier {
+		if look != r.Looks.Last {
 			name, _ := history.IsLook(&history.PatchApplied{Patch: look})
 			return name
 		}

@@ -24,7 +24,7 @@ func NewRecord(started *history.ExecutionStarted, now time.Time) *Record {
 		Updated:        now,
 		ScheduledStart: started.ScheduledStart,
 		LastID:         history.NoID,
-		NextMessage:    1,
+		InboxUse:       InboxUse{NextMessage: 1},
 		Tags:           started.Tags,
 		Trace:          started.Trace,
 		Parent:         started.Parent,

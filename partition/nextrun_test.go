@@ -14,7 +14,7 @@ func TestAllThatWasAcceptedMovesOnInOneEntry(t *testing.T) {
 			turn.Messages = append(turn.Messages, &InboxMessage{Event: history.Event{ID: history.NoID, Body: &history.EventRaised{Name: "e"}, Extra: start}})
 			turn.Episode.Unseen.Add(false, i)
 		}
-		r := &Record{Edition: 2}
+		r := &Record{Rules: Rules{Edition: 2}}
 		passed, ep, err := ForNextRun(nil, anAddress, r, turn)
 		if err != nil || len(passed) != sent || ep.Buffered != 0 {
 			t.Fatalf("%d of %d move on, and %d stay: %v", len(passed), sent, ep.Buffered, err)

@@ -9,50 +9,58 @@ import (
 // A record names the releases of the user's code that have worked for its run, for people and for [history.Filter].
 // Of these names, routing uses only [Record].Home; see also releases.go.
 
-// maxOtherReleases bounds [Record].OtherReleases. The oldest one makes room.
+// ReleaseNames has those names. They stay when the run continues as new or is rewound.
+type ReleaseNames struct {
+	// Last names the release that ran the orchestrator last.
+	Last string
+	// Others have run earlier turns, attempts or children. The slice is not changed in place.
+	Others []string
+}
+
+// maxOtherReleases bounds [ReleaseNames].Others. The oldest one makes room.
 const maxOtherReleases = 16
 
 // RanBy notes the release that has run the orchestrator. Its name may be empty.
-func (r *Record) RanBy(release string) (changed bool) {
-	before := r.Release
+func (n *ReleaseNames) RanBy(release string) (changed bool) {
+	before := n.Last
 	if before == release {
 		return false
 	}
-	r.Release = release
-	r.OtherReleases = slices.DeleteFunc(slices.Clone(r.OtherReleases), func(other string) bool { return other == release })
-	r.TouchedBy(before)
+	n.Last = release
+	n.Others = slices.DeleteFunc(slices.Clone(n.Others), func(other string) bool { return other == release })
+	n.TouchedBy(before)
 	return true
 }
 
 // TouchedBy notes a release that has done other work for the run.
-func (r *Record) TouchedBy(release string) (changed bool) {
-	if release == "" || r.hasRelease(release) {
+func (n *ReleaseNames) TouchedBy(release string) (changed bool) {
+	if release == "" || n.hasRelease(release) {
 		return false
 	}
-	all := append(slices.Clip(r.OtherReleases), release)
-	r.OtherReleases = all[max(len(all)-maxOtherReleases, 0):]
+	all := append(slices.Clip(n.Others), release)
+	n.Others = all[max(len(all)-maxOtherReleases, 0):]
 	return true
 }
 
 // WriteReleases stores a record in which only the releases have changed. The run keeps its place in the lists.
 func WriteReleases(s Store, a Address, r *Record) { s.Set(a.RecordKey(), r.Encode()) }
 
-func (r *Record) hasRelease(release string) bool {
-	return r.Release == release || slices.Contains(r.OtherReleases, release)
+func (n *ReleaseNames) hasRelease(release string) bool {
+	return n.Last == release || slices.Contains(n.Others, release)
 }
 
 // allReleases returns what a child tells its parent.
-func (r *Record) allReleases() []string {
-	if r.Release == "" {
-		return r.OtherReleases
+func (n *ReleaseNames) allReleases() []string {
+	if n.Last == "" {
+		return n.Others
 	}
-	return append(slices.Clip(r.OtherReleases), r.Release)
+	return append(slices.Clip(n.Others), n.Last)
 }
 
 // noteReleaseNames notes the release of a turn, and those of the children whose outcomes it takes.
-func (r *Record) noteReleaseNames(t *Turn) error {
+func (n *ReleaseNames) noteReleaseNames(t *Turn) error {
 	if t.Episode.Release != 0 {
-		r.RanBy(t.Episode.ReleaseName)
+		n.RanBy(t.Episode.ReleaseName)
 	}
 	for _, m := range t.Messages {
 		switch m.Event.Body.(type) {
@@ -62,7 +70,7 @@ func (r *Record) noteReleaseNames(t *Turn) error {
 				return err
 			}
 			for _, release := range note.Releases {
-				r.TouchedBy(release)
+				n.TouchedBy(release)
 			}
 		}
 	}

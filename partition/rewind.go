@@ -144,7 +144,7 @@ func (w *rewinding) shorten() error {
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.unseenUpdates = 0, 0, nil, nil
 	r.measure(w.Past.Rows[:w.Cut])
-	r.recallLooks(w.Past.Rows[:w.Cut])
+	r.Looks.recallLooks(w.Past.Rows[:w.Cut])
 	r.setHistorySize(w.sizes[w.Cut])
 	return r.recallUntaken(w.Past.Rows[:w.Cut])
 }

@@ -259,7 +259,7 @@ func (r *Record) fits(f *history.Filter) bool {
 		}
 	}
 	return (len(f.Status) == 0 || slices.Contains(f.Status, r.ShownStatus())) &&
-		(f.Name == "" || f.Name == r.Name) && (f.Version == "" || f.Version == r.Version) && (f.Release == "" || r.hasRelease(f.Release)) &&
+		(f.Name == "" || f.Name == r.Name) && (f.Version == "" || f.Version == r.Version) && (f.Release == "" || r.Releases.hasRelease(f.Release)) &&
 		f.Created.Contains(r.Created) && f.Changed.Contains(r.Updated) &&
 		(f.Completed.IsZero() || !r.Completed.IsZero() && f.Completed.Contains(r.Completed))
 }

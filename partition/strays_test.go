@@ -9,7 +9,7 @@ import (
 
 // Otherwise a run that polls in WithoutPlace would take another place in each round.
 func TestRepeatedAttemptKeepsOnlyOnePlace(t *testing.T) {
-	turn, r := Turn{Ended: time.Unix(1, 0)}, &Record{repeated: true}
+	turn, r := Turn{Ended: time.Unix(1, 0)}, &Record{OpenWork: OpenWork{repeated: true}}
 	r.strays = r.strays.With(turn.Ended, history.Stray{Instance: "a"})
 	for round, want := range []bool{true, false} {
 		var fx Effects

@@ -128,7 +128,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	}
 	r.noteQuiet(&t)
 	r.limitRefusals(&t)
-	if err := r.noteReleaseNames(&t); err != nil {
+	if err := r.Releases.noteReleaseNames(&t); err != nil {
 		return Effects{}, err
 	}
 	if err := noteStrays(a, r, t); err != nil {
@@ -228,7 +228,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	for _, m := range fx.Returned {
 		storeMessage(s, a, r, m, r.nextNumber(), rows.UnsplitBytes)
 	}
-	if r.noteLooks(t.Episode); t.Episode.Paused() {
+	if r.Looks.noteLooks(t.Episode); t.Episode.Paused() {
 		fx.EndOfPause = &InboxMessage{Event: arrivedEvent(t.Began, history.OrchestratorStarted{})}
 		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rows.UnsplitBytes)
 	}

@@ -10,7 +10,7 @@ import (
 // The leader records such an end in place of an episode that is too large.
 func TestDiscardedEpisodeTakesNoEvent(t *testing.T) {
 	now := time.Unix(9, 0)
-	r := &Record{Buffered: 1, Untaken: []history.Untaken{{Name: "b", Arrived: now}}, Unread: 1, OldestUnread: []history.Untaken{{Name: "a"}}}
+	r := &Record{Messages: Messages{Buffered: 1, Untaken: []history.Untaken{{Name: "b", Arrived: now}}, Unread: 1, OldestUnread: []history.Untaken{{Name: "a"}}}}
 	turn := Turn{
 		Ended: now, Messages: []*InboxMessage{{Event: arrivedEvent(now, &history.EventRaised{Name: "c"})}},
 		Episode: history.Episode{Decided: []history.Event{arrivedEvent(now, &history.ExecutionCompleted{Status: history.Failed})}},
@@ -26,7 +26,7 @@ func TestDiscardedEpisodeTakesNoEvent(t *testing.T) {
 }
 
 func TestLateEventResetsTheNumbersOfAnEarlierRelease(t *testing.T) {
-	r := &Record{Status: history.Failed, Buffered: 9, BufferedBytes: maxUntakenBytes}
+	r := &Record{Status: history.Failed, Messages: Messages{Buffered: 9, BufferedBytes: maxUntakenBytes}}
 	if r.AddUntaken(history.Untaken{Name: "a"}); r.Buffered != 1 || !r.reserveUntaken(1) {
 		t.Errorf("it counts %d events and %d bytes", r.Buffered, r.BufferedBytes)
 	}

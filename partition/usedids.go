@@ -89,7 +89,7 @@ func ReadPast(s Reader, secret history.Secret, a Address, asker *history.ParentI
 	if row.hub == "" {
 		return Past{generation: row.generation}, nil
 	}
-	run := &Record{Name: row.name, Status: row.status, Completed: time.Unix(row.ended, 0).UTC(), Input: row.input, ParentRun: row.parentRun}
+	run := &Record{Name: row.name, Status: row.status, Completed: time.Unix(row.ended, 0).UTC(), Lineage: Lineage{Input: row.input, ParentRun: row.parentRun}}
 	if row.anyCase {
 		run.Worker = new(history.WorkerState)
 	}

@@ -13,7 +13,7 @@ import (
 // activity 2 has not failed. There is no store, because nothing may be read.
 func TestAbandonedAttemptsAreBounded(t *testing.T) {
 	ac := &activities{base: &base{}}
-	in := &loadedInstance{record: &partition.Record{Activities: maxPendingDecisions}, attempts: map[int32]*attempt{}}
+	in := &loadedInstance{record: &partition.Record{OpenWork: partition.OpenWork{Activities: maxPendingDecisions}}, attempts: map[int32]*attempt{}}
 	at := time.Unix(1e9, 0)
 	row := &partition.Activity{Attempts: []history.Attempt{{Number: 1, Took: time.Hour, End: at, Error: strings.Repeat("x", 200), Retry: at}}}
 	for task := range int32(maxPendingDecisions) {

@@ -92,7 +92,7 @@ func (in *loadedInstance) reachInOrder(reach int) (_ int, more bool) {
 	found, overtakes := false, false
 	for i, m := range in.messages[:reach] {
 		switch {
-		case !history.Finds(in.record.Look, m.Event):
+		case !history.Finds(in.record.Looks.Last, m.Event):
 			overtakes = overtakes || m.isEventOrUpdate() || m.isTimer()
 		case found && overtakes:
 			return i, true

@@ -60,7 +60,7 @@ func TestLateEventOvertakesNoTimer(t *testing.T) {
 
 func TestLookLetsOnlyOneEventOvertake(t *testing.T) {
 	for inbox, want := range map[string]string{"aab": "aa|b", "aaba": "aa+|ba", "baa": "a+|ba", "ata": "a+|ta", "ba": "a|b", "b": "|b"} {
-		in := &loadedInstance{record: &partition.Record{Edition: 2, Look: history.LooksFor("a")}}
+		in := &loadedInstance{record: &partition.Record{Rules: partition.Rules{Edition: 2}, Looks: partition.Looks{Last: history.LooksFor("a")}}}
 		in.messages = []*message{newMessage(time.Time{}, history.OrchestratorStarted{})}
 		letters := make(map[*message]string)
 		for _, letter := range strings.Split(inbox, "") {

@@ -14,8 +14,7 @@ import (
 // backlogged returns a run that has continued as new, has enough unread events, and waits for one activity.
 func backlogged() *partition.Record {
 	return &partition.Record{
-		Execution: "second", FirstExecution: "first", Status: history.Running, Edition: 2, Episodes: 1, Activities: 1,
-		RanksOvertaken: true, Buffered: aheadEvents, Untaken: make([]history.Untaken, aheadEvents),
+		Execution: "second", Lineage: partition.Lineage{FirstExecution: "first"}, Status: history.Running, Rules: partition.Rules{Edition: 2, RanksOvertaken: true}, HistoryUse: partition.HistoryUse{Episodes: 1}, OpenWork: partition.OpenWork{Activities: 1}, Messages: partition.Messages{Buffered: aheadEvents, Untaken: make([]history.Untaken, aheadEvents)},
 	}
 }
 

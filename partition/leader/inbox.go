@@ -249,7 +249,7 @@ func untaken(in *loadedInstance) int {
 }
 
 // beforeLocal reports whether the next turn waits for a commit: it runs a local activity, or follows a full turn.
-func (in *loadedInstance) beforeLocal() bool { return in.paused() && in.record.Look == "" }
+func (in *loadedInstance) beforeLocal() bool { return in.paused() && in.record.Looks.Last == "" }
 
 // paused reports whether the next turn ends a pause.
 func (in *loadedInstance) paused() bool { return len(in.messages) > 0 && in.messages[0].EndsPause() }

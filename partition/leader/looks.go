@@ -113,31 +113,31 @@ func (l *loop) retryHeldEvents() error {
 // hasLookedFor reports whether the code relies on having all events of a name.
 func (in *loadedInstance) hasLookedFor(name string) bool {
 	r := in.record
-	if r.Look == "" && len(r.Looked) == 0 {
+	if r.Looks.Last == "" && len(r.Looks.Earlier) == 0 {
 		return false
 	}
 	look := history.LooksFor(name)
-	if look == r.Look {
+	if look == r.Looks.Last {
 		return in.job != nil && in.job.queries == nil
 	}
-	return r.HasLooked(look)
+	return r.Looks.HasLooked(look)
 }
 
 // mayTimeOut reports whether a timer is about to end a wait for the event. Code often ends then, without another look.
 func (in *loadedInstance) mayTimeOut(name string) bool {
 	same := func(awaited string) bool { return history.EventName(awaited) == history.EventName(name) }
-	return slices.ContainsFunc(in.timingOut, same) && in.record.Look != history.LooksFor(name)
+	return slices.ContainsFunc(in.timingOut, same) && in.record.Looks.Last != history.LooksFor(name)
 }
 
 // mayStarve reports whether the code looks for the event again and again, while other messages or queries wait. They
 // reach it only when it waits. So it gets no new events until a whole round of its looks has found none.
 func (in *loadedInstance) mayStarve(name string) bool {
 	r := in.record
-	if in.emptyLooks >= len(r.Looked) || !r.HasLooked(history.LooksFor(name)) {
+	if in.emptyLooks >= len(r.Looks.Earlier) || !r.Looks.HasLooked(history.LooksFor(name)) {
 		return false
 	}
 	return len(in.queries) > 0 || slices.ContainsFunc(in.messages, func(m *message) bool {
-		return !m.EndsPause() && !history.Finds(r.Look, m.Event)
+		return !m.EndsPause() && !history.Finds(r.Looks.Last, m.Event)
 	})
 }
 
@@ -145,7 +145,7 @@ func (in *loadedInstance) mayStarve(name string) bool {
 // new events yield instead: the looks treat them as still on their way. The code may end without them, so
 // nothing less urgent has this effect.
 func (in *loadedInstance) starves(now time.Time) bool {
-	return len(in.record.Looked) > 0 && !in.record.IsHeld() && slices.ContainsFunc(in.messages, func(m *message) bool {
+	return len(in.record.Looks.Earlier) > 0 && !in.record.IsHeld() && slices.ContainsFunc(in.messages, func(m *message) bool {
 		return (m.isTimer() || m.Event.Body.Kind() == history.KindExecutionCancelRequested) && now.Sub(m.Event.Time) >= maxEventHold
 	})
 }
@@ -154,8 +154,8 @@ func (in *loadedInstance) starves(now time.Time) bool {
 // nothing, unless one behind it must be found.
 func (in *loadedInstance) reachOfLook(now time.Time) int {
 	n, r := len(in.messages), in.record
-	if in.emptyLooks < len(r.Looked) && r.HasLooked(r.Look) && in.starves(now) {
-		for n > 0 && (in.messages[n-1].yields || !history.Finds(r.Look, in.messages[n-1].Event)) {
+	if in.emptyLooks < len(r.Looks.Earlier) && r.Looks.HasLooked(r.Looks.Last) && in.starves(now) {
+		for n > 0 && (in.messages[n-1].yields || !history.Finds(r.Looks.Last, in.messages[n-1].Event)) {
 			n--
 		}
 	}
@@ -174,7 +174,7 @@ func (m *message) isTimer() bool { return m.Event.Body.Kind() == history.KindTim
 // nextMessages returns how many messages the next episode takes, and the note of its first event. If the code looks for
 // events, it first moves these to the front.
 func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note) {
-	if in.record.Look == "" || !in.paused() {
+	if in.record.Looks.Last == "" || !in.paused() {
 		if note.Overtaken = in.overtakeDeferred(); note.Overtaken != nil {
 			return 1, note
 		}
@@ -183,7 +183,7 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note)
 			n = max(i, 1)
 		}
 		// Code that is rewound to behind its last look may complete at once. Only events that still wait start the next run.
-		if len(in.record.Looked) > 0 {
+		if len(in.record.Looks.Earlier) > 0 {
 			if i := slices.IndexFunc(in.messages[:n], (*message).HasStart); i > 0 {
 				n = i
 			}
@@ -197,7 +197,7 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note history.Note)
 	}
 	rest := slices.DeleteFunc(in.messages, func(m *message) bool {
 		reach--
-		finds := reach >= 0 && history.Finds(in.record.Look, m.Event)
+		finds := reach >= 0 && history.Finds(in.record.Looks.Last, m.Event)
 		if finds {
 			found = append(found, m)
 		}

@@ -11,7 +11,7 @@ import (
 func TestHeldEventsAreBounded(t *testing.T) {
 	for _, size := range []int{0, 1 << 20, history.MaxPayloadBytes} {
 		he := heldEvents{base: &base{}}
-		in := &loadedInstance{record: &partition.Record{Looked: []string{history.LooksFor("a")}}, timingOut: []string{"b"}}
+		in := &loadedInstance{record: &partition.Record{Looks: partition.Looks{Earlier: []string{history.LooksFor("a")}}}, timingOut: []string{"b"}}
 		q := &request{done: make(chan outcome, 1)}
 		for len(q.done) == 0 {
 			if !he.hold(q, in, "a", size) || (len(he.all)-1)*(size+heldEventBytes) >= maxHeldEventBytes { // the last one may exceed it

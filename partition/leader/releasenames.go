@@ -15,7 +15,7 @@ func (b *base) noteReleaseOfJob(j *job) {
 }
 
 func (b *base) noteRanBy(in *loadedInstance, release string) {
-	if in.record.RanBy(release) && !in.fresh {
+	if in.record.Releases.RanBy(release) && !in.fresh {
 		partition.WriteReleases(&b.state, in.addr, in.record)
 	}
 }
@@ -29,7 +29,7 @@ func (l *loop) noteReleaseOfResult(in *loadedInstance, r *result) {
 	if a := in.attempts[r.Attempt.TaskID]; a != nil && a.id == r.Attempt {
 		a.release = r.Release
 	}
-	if in.record.IsExecution(r.Attempt.Execution) && in.record.TouchedBy(r.Release) {
+	if in.record.IsExecution(r.Attempt.Execution) && in.record.Releases.TouchedBy(r.Release) {
 		partition.WriteReleases(&l.state, in.addr, in.record)
 	}
 }

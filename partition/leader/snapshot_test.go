@@ -44,12 +44,12 @@ func TestInstanceIsReadConsistently(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set(addr.RecordKey(), (&partition.Record{Execution: "e", Status: history.Running, Activities: 1}).Encode())
+	set(addr.RecordKey(), (&partition.Record{Execution: "e", Status: history.Running, OpenWork: partition.OpenWork{Activities: 1}}).Encode())
 	set(addr.ActivityKey(0), (&partition.Activity{Execution: "e", Name: "x", Attempt: 1}).Encode())
 	state := &changingState{db, func() {
 		b := db.NewBatch()
 		if err := errors.Join(
-			b.Set(addr.RecordKey(), (&partition.Record{Execution: "e", Status: history.Running, Awaits: []string{"go"}}).Encode(), nil),
+			b.Set(addr.RecordKey(), (&partition.Record{Execution: "e", Status: history.Running, Messages: partition.Messages{Awaits: []string{"go"}}}).Encode(), nil),
 			b.Delete(addr.ActivityKey(0), nil), b.Commit(pebble.NoSync)); err != nil {
 			t.Fatal(err)
 		}

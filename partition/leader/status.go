@@ -122,7 +122,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, SuspendsChildren: rec.SuspendsChildren,
 		Ancestors: rec.Ancestors, FirstCreated: rec.FirstCreated, OnWorker: rec.Worker != nil, Quiet: rec.Quiet, Begun: rec.Status != history.Pending,
-		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Release, OtherReleases: rec.OtherReleases,
+		ToCheck: rec.ToCheck(), KeptForCheck: rec.KeptForCheck(), Edition: rec.Edition, Release: rec.Releases.Last, OtherReleases: rec.Releases.Others,
 	}
 }
 

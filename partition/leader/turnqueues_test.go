@@ -446,7 +446,7 @@ func TestLongLinesOverflowIntoTheReadyList(t *testing.T) {
 // The list is not read again for an instance that answers a query at that moment.
 func TestReadyListFindsAnInstanceDuringAQuery(t *testing.T) {
 	l := New(Config{Log: newFakeLog(nil, 1)}).loop
-	in := &loadedInstance{ref: ref("a"), record: &partition.Record{Stored: 1, Ready: true}, job: &job{queries: []*query{{}}}}
+	in := &loadedInstance{ref: ref("a"), record: &partition.Record{InboxUse: partition.InboxUse{Stored: 1}, Ready: true}, job: &job{queries: []*query{{}}}}
 	l.instances.loaded[in.ref] = in
 	if err := l.instances.takeReady(in.ref); err != nil {
 		t.Fatal(err)

@@ -60,5 +60,5 @@ func (j *job) stillUntried() bool {
 
 // runsLocal reports whether an episode runs that began with such an attempt.
 func (in *loadedInstance) runsLocal() bool {
-	return in.job != nil && len(in.job.messages) > 0 && in.job.messages[0].EndsPause() && in.record.Look == ""
+	return in.job != nil && len(in.job.messages) > 0 && in.job.messages[0].EndsPause() && in.record.Looks.Last == ""
 }
