@@ -172,7 +172,7 @@ func (m *mailbox) race(o *reprise.Orchestration) error {
 }
 
 // openMailbox starts the nodes and a run, sends it all its letters, and lets it begin.
-func (w *testCluster) openMailbox(m mailbox, letterBytes int, nodes ...string) leader.InstanceRef {
+func openMailbox(w *testCluster, m mailbox, letterBytes int, nodes ...string) leader.InstanceRef {
 	w.bind = bindMail
 	w.configure = func(c *cluster.Config) {
 		c.Partitions, c.TuneRaft = 1, func(c *raftlog.Config) { c.SnapshotLogBytes = 1 << 40 } // the log keeps all that is written
@@ -201,7 +201,7 @@ func (w *testCluster) openMailbox(m mailbox, letterBytes int, nodes ...string) l
 }
 
 // readsAllMail waits for the end of the run. The logs of node a must stay below so many bytes.
-func (w *testCluster) readsAllMail(ref leader.InstanceRef, limit int) {
+func readsAllMail(w *testCluster, ref leader.InstanceRef, limit int) {
 	w.t.Helper()
 	for began := time.Now(); ; time.Sleep(mailStep) { // simulated; the logs are measured while the run reads
 		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: ref})
@@ -244,7 +244,7 @@ func TestBacklogIsWrittenAFewTimes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				w.readsAllMail(w.openMailbox(c.mailbox, c.bytes, "a"), c.Want*(8*c.bytes+perExecution))
+				readsAllMail(w, openMailbox(w, c.mailbox, c.bytes, "a"), c.Want*(8*c.bytes+perExecution))
 			})
 		})
 	}
@@ -255,7 +255,7 @@ func TestBacklogKeepsItsPlaceInRaces(t *testing.T) {
 	for _, race := range []string{"First", "First after Await", "WaitUntil", "Done"} {
 		t.Run(race, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				w.readsAllMail(w.openMailbox(mailbox{Want: 100, Race: race}, 500, "a"), 2<<20)
+				readsAllMail(w, openMailbox(w, mailbox{Want: 100, Race: race}, 500, "a"), 2<<20)
 			})
 		})
 	}
@@ -273,7 +273,7 @@ func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
 				bubble(t, func(t *testing.T, w *testCluster) {
 					m.Want, w.bindsNothing = 100, onWorker
 					nodes, worker := []string{"a", "b", "c"}, (*testGoWorker)(nil)
-					ref := w.openMailbox(m, 500, nodes...)
+					ref := openMailbox(w, m, 500, nodes...)
 					for round := range 3 {
 						if onWorker {
 							r := reprise.NewRegistry()
@@ -288,7 +288,7 @@ func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
 							turns = 1
 						}
 						for began := time.Now(); leads == ""; time.Sleep(mailStep / 10) { // simulated; a step takes ten rounds
-							leads = w.leaderIfOvertaken(ref, turns)
+							leads = leaderIfOvertaken(w, ref, turns)
 							if time.Since(began) > 2*time.Minute {
 								t.Fatalf("no outcome has overtaken the letters; the run is %v", w.status(w.nodes["a"], ref).Status)
 							}
@@ -300,7 +300,7 @@ func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
 						w.start(leads, len(nodes))
 						w.ready()
 					}
-					w.readsAllMail(ref, 8<<20)
+					readsAllMail(w, ref, 8<<20)
 				})
 			})
 		}
@@ -308,7 +308,7 @@ func TestBacklogKeepsItsPlaceThroughCrashes(t *testing.T) {
 }
 
 // leaderIfOvertaken returns the leader of a run, if its history has at least so many turns that have overtaken events.
-func (w *testCluster) leaderIfOvertaken(ref leader.InstanceRef, turns int) string {
+func leaderIfOvertaken(w *testCluster, ref leader.InstanceRef, turns int) string {
 	page, err := w.nodes["a"].History(w.within(time.Minute), leader.HistoryRequest{Instance: ref})
 	for _, e := range page.Events {
 		if note, _ := e.Note(); len(note.Overtaken) > 0 {
@@ -326,7 +326,7 @@ func (w *testCluster) leaderIfOvertaken(ref leader.InstanceRef, turns int) strin
 // A deadline has overtaken the backlog. After a rewind the letters still come first.
 func TestOvertakenEventsAfterARewind(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		ref := w.openMailbox(mailbox{Want: 100, Race: "First", FailsAt: 3}, 500, "a")
+		ref := openMailbox(w, mailbox{Want: 100, Race: "First", FailsAt: 3}, 500, "a")
 		n := w.nodes["a"]
 		if in, err := n.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
 			t.Fatalf("the run is %v: %v", in.Status, err)
@@ -334,16 +334,16 @@ func TestOvertakenEventsAfterARewind(t *testing.T) {
 		if err := n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: leader.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
 			t.Fatal(err)
 		}
-		w.readsAllMail(ref, 2<<20)
+		readsAllMail(w, ref, 2<<20)
 	})
 }
 
 // A fork lacks the events that were in the inbox, and must not wait for them.
 func TestForkWaitsForNoOvertakenEvent(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		ref := w.openMailbox(mailbox{Want: 100, Race: "First"}, 500, "a")
+		ref := openMailbox(w, mailbox{Want: 100, Race: "First"}, 500, "a")
 		n := w.nodes["a"]
-		w.readsAllMail(ref, 2<<20)
+		readsAllMail(w, ref, 2<<20)
 		for event := int64(24); event < 50; event++ { // at some of these, the code waits for the next letter
 			fork := leader.InstanceRef{Hub: ref.Hub, ID: history.InstanceID(fmt.Sprint("fork-", event))}
 			_, err := n.Fork(w.within(time.Minute), cluster.ForkRequest{
@@ -364,14 +364,14 @@ func TestForkWaitsForNoOvertakenEvent(t *testing.T) {
 func TestBacklogSurvivesARewind(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const letters, letterBytes = 24, 1 << 20
-		ref := w.openMailbox(mailbox{Want: letters, Each: true, Step: "call", FailsAt: 3}, letterBytes, "a")
+		ref := openMailbox(w, mailbox{Want: letters, Each: true, Step: "call", FailsAt: 3}, letterBytes, "a")
 		if in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || in.Status != history.Failed {
 			t.Fatalf("the run is %v: %v", in.Status, err)
 		}
 		if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: leader.RequestIdentity{ID: "rewind", Sent: time.Now()}}); err != nil {
 			t.Fatal(err)
 		}
-		w.readsAllMail(ref, 12*letters*letterBytes)
+		readsAllMail(w, ref, 12*letters*letterBytes)
 	})
 }
 
@@ -379,7 +379,7 @@ func TestBacklogSurvivesARewind(t *testing.T) {
 func TestBacklogSurvivesLeaders(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const letters = 200
-		ref := w.openMailbox(mailbox{Want: letters, Each: true, Step: "sleep"}, 500, "a", "b", "c")
+		ref := openMailbox(w, mailbox{Want: letters, Each: true, Step: "sleep"}, 500, "a", "b", "c")
 		for _, name := range []string{"a", "b", "c"} {
 			time.Sleep(10*mailStep + mailStep/2) // it reads some letters
 			n := w.nodes["a"]
@@ -395,6 +395,6 @@ func TestBacklogSurvivesLeaders(t *testing.T) {
 			w.start(name, 3)
 			w.ready()
 		}
-		w.readsAllMail(ref, letters*35_000)
+		readsAllMail(w, ref, letters*35_000)
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // create asks a node for a cluster, which must then exist.
-func (w *testCluster) create(by string, nodes int) cluster.Creation {
+func create(w *testCluster, by string, nodes int) cluster.Creation {
 	w.t.Helper()
 	c, err := w.nodes[by].CreateCluster(w.within(time.Minute), nodes)
 	if err != nil {
@@ -23,16 +23,16 @@ func (w *testCluster) create(by string, nodes int) cluster.Creation {
 }
 
 // createsNone asks a node for a cluster, and expects that no node gets one, not even later.
-func (w *testCluster) createsNone(by string, nodes int, why string) {
+func createsNone(w *testCluster, by string, nodes int, why string) {
 	w.t.Helper()
 	c, err := w.nodes[by].CreateCluster(w.within(5*time.Second), nodes)
 	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(c.WaitsFor, why) {
 		w.t.Errorf("create: %+v, %v; want it to wait because %s", c, err, why)
 	}
-	w.haveNoCluster()
+	haveNoCluster(w)
 }
 
-func (w *testCluster) haveNoCluster() {
+func haveNoCluster(w *testCluster) {
 	w.t.Helper()
 	time.Sleep(10 * time.Second) // in which the nodes could create one
 	for name, n := range w.nodes {
@@ -42,7 +42,7 @@ func (w *testCluster) haveNoCluster() {
 	}
 }
 
-func (w *testCluster) haveCluster(id string) {
+func haveCluster(w *testCluster, id string) {
 	w.t.Helper()
 	w.ready()
 	for name, n := range w.nodes {
@@ -57,12 +57,12 @@ func TestCreateOnRequest(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.start("a", 0)
 		w.start("b", 0)
-		w.createsNone("b", 3, "b sees 2 of 3 nodes: [a b]")
+		createsNone(w, "b", 3, "b sees 2 of 3 nodes: [a b]")
 		w.start("c", 0)
-		w.haveNoCluster() // the request has ended
-		first := w.create("c", 3)
-		w.haveCluster(first.ClusterID)
-		if again := w.create("a", 5); !first.Created || again != (cluster.Creation{ClusterID: first.ClusterID}) {
+		haveNoCluster(w) // the request has ended
+		first := create(w, "c", 3)
+		haveCluster(w, first.ClusterID)
+		if again := create(w, "a", 5); !first.Created || again != (cluster.Creation{ClusterID: first.ClusterID}) {
 			t.Errorf("first %+v, then %+v", first, again)
 		}
 
@@ -75,9 +75,9 @@ func TestCreateOnRequest(t *testing.T) {
 		delete(w.disks, "b")
 		w.start("a", 0)
 		w.start("b", 0)
-		w.createsNone("a", 3, "sees 2 of 3 nodes")
+		createsNone(w, "a", 3, "sees 2 of 3 nodes")
 		w.start("c", 0)
-		if again := w.create("a", 3); again != (cluster.Creation{ClusterID: first.ClusterID}) {
+		if again := create(w, "a", 3); again != (cluster.Creation{ClusterID: first.ClusterID}) {
 			t.Errorf("first %+v, then %+v", first, again)
 		}
 	})
@@ -87,7 +87,7 @@ func TestCreateOnRequest(t *testing.T) {
 func TestCreateAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		nodes := []*testNode{w.start("a", 0), w.start("b", 0), w.start("c", 0)}
-		w.haveNoCluster()
+		haveNoCluster(w)
 		var wg sync.WaitGroup
 		results, ctx := make([]cluster.Creation, len(nodes)), w.within(time.Minute)
 		for i, n := range nodes {
@@ -100,7 +100,7 @@ func TestCreateAtOnce(t *testing.T) {
 		}
 		wg.Wait()
 		for _, c := range results {
-			w.haveCluster(c.ClusterID)
+			haveCluster(w, c.ClusterID)
 		}
 	})
 }
@@ -110,13 +110,13 @@ func TestCreateWaits(t *testing.T) {
 		w.start("a", 0)
 		w.start("b", 0)
 		w.start("c", 3)
-		w.createsNone("a", 2, "c has bootstrap-expect 3")
+		createsNone(w, "a", 2, "c has bootstrap-expect 3")
 		w.crash("c")
 		w.network.Isolate([]peer.NodeID{"a", "b"}, []peer.NodeID{"c"})
 		w.start("c", 0)
-		w.createsNone("a", 3, "ask c")
+		createsNone(w, "a", 3, "ask c")
 		w.network.Heal()
-		w.haveCluster(w.create("b", 3).ClusterID)
+		haveCluster(w, create(w, "b", 3).ClusterID)
 	})
 }
 
@@ -135,7 +135,7 @@ func TestCreateThroughCrash(t *testing.T) {
 			}
 			w.start("a", 0)
 			w.start("c", 0)
-			w.haveCluster(w.create("b", 3).ClusterID)
+			haveCluster(w, create(w, "b", 3).ClusterID)
 		})
 	}
 }
@@ -150,7 +150,7 @@ func TestCreateThatCannotFinish(t *testing.T) {
 		w.crash("c")
 		time.Sleep(time.Minute) // until gossip has forgotten it
 		for _, nodes := range []int{2, 3} {
-			w.createsNone("a", nodes, "start the others again with empty data directories")
+			createsNone(w, "a", nodes, "start the others again with empty data directories")
 		}
 		for _, name := range []string{"a", "b"} {
 			w.crash(name)
@@ -158,6 +158,6 @@ func TestCreateThatCannotFinish(t *testing.T) {
 		}
 		w.start("a", 0)
 		w.start("b", 0)
-		w.haveCluster(w.create("b", 2).ClusterID)
+		haveCluster(w, create(w, "b", 2).ClusterID)
 	})
 }

@@ -87,7 +87,7 @@ func cutFile(t *testing.T, fs vfs.FS, path string, count int) {
 
 // healAll starts the nodes on their disks, recovers what does not work by itself, as a person would
 // do it, and returns how many groups were recovered.
-func (w *testCluster) healAll(names ...string) (recovered int) {
+func healAll(w *testCluster, names ...string) (recovered int) {
 	w.t.Helper()
 	for _, name := range names {
 		w.start(name, 0)
@@ -192,7 +192,7 @@ func TestCopiesOfLiveNodes(t *testing.T) {
 			w.crash(name)
 		}
 		w.disks = copies
-		recovered := w.healAll("a", "b", "c")
+		recovered := healAll(w, "a", "b", "c")
 		if lost := w.missing(count); lost > 0 {
 			t.Errorf("%d of %d instances are gone; they had ended before the copies were made", lost, count)
 		}
@@ -226,7 +226,7 @@ func TestLogsCutOnAllNodes(t *testing.T) {
 				}
 			}
 		}
-		if recovered := w.healAll("a", "b", "c"); recovered == 0 {
+		if recovered := healAll(w, "a", "b", "c"); recovered == 0 {
 			t.Error("no group had to be recovered: the test is void")
 		}
 		if lost := w.missing(count); lost > 4 {

@@ -25,7 +25,7 @@ import (
 )
 
 // startAlone starts the only node, n1, with or without the setting Dev.
-func (w *testCluster) startAlone(dev bool) *testNode {
+func startAlone(w *testCluster, dev bool) *testNode {
 	w.bindsNothing = true
 	w.configure = func(c *cluster.Config) {
 		c.Dev, c.APIAddr, c.Partitions = dev, "127.0.0.1:1", 1
@@ -89,7 +89,7 @@ func TestAGoWorkerStandsAtBreakpoints(t *testing.T) {
 	for dev, pause := range map[bool]time.Duration{true: time.Hour, false: time.Minute} {
 		t.Run(fmt.Sprint("dev=", dev), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				n, d := w.startAlone(dev), new(debugger)
+				n, d := startAlone(w, dev), new(debugger)
 				w.goWorker("debugged", "n1", d.registry(func() {
 					d.until.Store(time.Now().Add(pause).UnixNano())
 					d.wait()
@@ -124,7 +124,7 @@ func TestAGoWorkerStandsAtBreakpoints(t *testing.T) {
 
 func TestAWorkerOfAnotherSDKStandsAtBreakpoints(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.startAlone(true)
+		startAlone(w, true)
 		p := w.puppet("n1", workers.Hello{})
 		ref := w.submit(startOf("script", "a", 0))
 		step := p.next()
@@ -142,7 +142,7 @@ func TestAWorkerOfAnotherSDKStandsAtBreakpoints(t *testing.T) {
 
 func TestTheNextWorkerOfAnotherSDKGoesOnSoon(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.startAlone(true)
+		startAlone(w, true)
 		killed := w.puppet("n1", workers.Hello{})
 		w.submit(startOf("script", "a", 0))
 		killed.decide(killed.next(), taskAction(1, "slow", ""))
@@ -157,7 +157,7 @@ func TestTheNextWorkerOfAnotherSDKGoesOnSoon(t *testing.T) {
 
 func TestAHotReloaderGetsNothingQuarantined(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.startAlone(true)
+		startAlone(w, true)
 		d, ref := new(debugger), w.submit(startOf("rare", "a", 7))
 		for i := range 16 { // the first half is killed in the orchestrator, and the second in the activity
 			var calls atomic.Int64
@@ -193,14 +193,14 @@ func TestADevNodeIsNeverPartOfACluster(t *testing.T) {
 	}
 	for _, dev := range []bool{true, false} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.startAlone(dev)
+			startAlone(w, dev)
 			w.crash("n1")
 			w.configure = func(c *cluster.Config) { c.Dev, c.APIAddr, c.Name = !dev, "", "other" }
 			if _, err := w.tryStart("n1", 1); !errors.Is(err, cluster.ErrConfig) || !strings.Contains(err.Error(), "has the data of") {
 				t.Errorf("the directory of a node with dev=%v, for the other kind: %v", dev, err)
 			}
 			w.network.Crash("n1")
-			w.startAlone(dev)
+			startAlone(w, dev)
 		})
 	}
 }

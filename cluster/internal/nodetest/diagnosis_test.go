@@ -14,7 +14,7 @@ import (
 )
 
 // wantWarnings demands so many warnings of a node, all of them like the pattern.
-func (w *testCluster) wantWarnings(count int, node, pattern string) {
+func wantWarnings(w *testCluster, count int, node, pattern string) {
 	w.t.Helper()
 	found := 0
 	for _, line := range strings.Split(w.logged(), "\n") {
@@ -39,25 +39,25 @@ func TestSaysWhatItWaitsFor(t *testing.T) {
 		w.start("a", 3)
 		w.start("b", 3)
 		time.Sleep(8 * time.Second)
-		w.wantWarnings(0, "a", "")
+		wantWarnings(w, 0, "a", "")
 		time.Sleep(10 * time.Second)
-		w.wantWarnings(1, "a", `belongs to no cluster yet.*sees="\[a b\]".*why="it sees 2 of 3 nodes with that bootstrap-expect"`)
+		wantWarnings(w, 1, "a", `belongs to no cluster yet.*sees="\[a b\]".*why="it sees 2 of 3 nodes with that bootstrap-expect"`)
 		time.Sleep(3 * time.Minute)
-		w.wantWarnings(3, "b", `belongs to no cluster yet`)
+		wantWarnings(w, 3, "b", `belongs to no cluster yet`)
 
 		// The third one can be seen, and not be reached.
 		w.network.Isolate([]peer.NodeID{"a", "b"}, []peer.NodeID{"c"})
 		w.start("c", 3)
 		time.Sleep(2 * time.Minute)
-		w.wantWarnings(2, "a", `belongs to no cluster yet.*sees="\[a b c\]".*why="ask c for cluster/candidates: `)
+		wantWarnings(w, 2, "a", `belongs to no cluster yet.*sees="\[a b c\]".*why="ask c for cluster/candidates: `)
 		w.network.Heal()
 		w.ready()
-		w.wantWarnings(0, "a", "")
+		wantWarnings(w, 0, "a", "")
 
 		// The others run, so it would be wrong to recover anything.
 		w.network.Isolate([]peer.NodeID{"a"}, []peer.NodeID{"b", "c"})
 		time.Sleep(25 * time.Second) // until it says why it does not serve
-		w.wantWarnings(1, "a", `no leader that this node can reach.*Do not recover.*missing="b runs, but this node cannot connect to it, c runs,`)
+		wantWarnings(w, 1, "a", `no leader that this node can reach.*Do not recover.*missing="b runs, but this node cannot connect to it, c runs,`)
 		w.network.Heal()
 		w.ready()
 		w.logged()
@@ -65,7 +65,7 @@ func TestSaysWhatItWaitsFor(t *testing.T) {
 		w.crash("b")
 		w.crash("c")
 		time.Sleep(25 * time.Second)
-		w.wantWarnings(1, "a", `GROUPS HAVE NO LEADER.*where="groups 0-4" missing="b does not answer, c does not answer"`)
+		wantWarnings(w, 1, "a", `GROUPS HAVE NO LEADER.*where="groups 0-4" missing="b does not answer, c does not answer"`)
 		w.start("c", 3)
 		w.ready()
 		time.Sleep(10 * time.Second)
@@ -82,7 +82,7 @@ func TestSaysThatBootstrapWaits(t *testing.T) {
 		w.crash("a")
 		w.logged()
 		time.Sleep(20 * time.Second)
-		w.wantWarnings(1, "b", `creation of the cluster waits.*proposer=a why=".*a has not told it`)
+		wantWarnings(w, 1, "b", `creation of the cluster waits.*proposer=a why=".*a has not told it`)
 		w.start("a", 3)
 		w.oneCluster()
 	})

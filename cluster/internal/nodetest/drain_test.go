@@ -38,7 +38,7 @@ func (w *testCluster) drainWaits(by, node string, waitsFor ...string) {
 	})
 }
 
-func (w *testCluster) undoDrain(by, node string) {
+func undoDrain(w *testCluster, by, node string) {
 	w.t.Helper()
 	if _, err := w.nodes[by].UndoDrain(w.within(time.Minute), node); err != nil {
 		w.t.Fatalf("undo the drain of %s: %v", node, err)
@@ -46,7 +46,7 @@ func (w *testCluster) undoDrain(by, node string) {
 }
 
 // waitsForDrained waits until why names a drained node, and advises to undo its drain.
-func (w *testCluster) waitsForDrained(by string, ref leader.InstanceRef, node string) {
+func waitsForDrained(w *testCluster, by string, ref leader.InstanceRef, node string) {
 	w.t.Helper()
 	var answer string
 	for range 100 {
@@ -61,7 +61,7 @@ func (w *testCluster) waitsForDrained(by string, ref leader.InstanceRef, node st
 }
 
 // fansOutTo fails unless many activities run on exactly these nodes.
-func (w *testCluster) fansOutTo(id string, nodes ...string) {
+func fansOutTo(w *testCluster, id string, nodes ...string) {
 	w.t.Helper()
 	by := w.nodes[nodes[0]]
 	output := string(w.run(by, by, startOf("fan", id, 200)).Output)
@@ -80,13 +80,13 @@ func TestDrainThroughKills(t *testing.T) {
 		running := w.begin("c", 2)
 		w.until("both run", func() bool { return len(began.read()) == 2 })
 		w.drain("a", "c", `c runs 2 attempts of the activity "`+job.Name()+`"`)
-		w.fansOutTo("meanwhile", "a", "b")
+		fansOutTo(w, "meanwhile", "a", "b")
 		w.drainWaits("a", "c")
 		if in := w.end("a", running); string(in.Output) != `["c","c"]` {
 			t.Errorf("the running activities ended with %s and %+v", in.Output, in.Failure)
 		}
 		waiting := w.begin("a", 1)
-		w.waitsForDrained("b", waiting, "c")
+		waitsForDrained(w, "b", waiting, "c")
 
 		for _, name := range []string{"a", "b", "c"} {
 			w.crash(name)
@@ -94,7 +94,7 @@ func TestDrainThroughKills(t *testing.T) {
 		w.start("c", 3)
 		w.start("b", 3)
 		w.drainWaits("c", "c") // its vote is needed now
-		w.fansOutTo("after the power cut", "b")
+		fansOutTo(w, "after the power cut", "b")
 		if c, b := gathered(t, w.nodes["c"])["reprise_node_drained"], gathered(t, w.nodes["b"])["reprise_node_drained"]; c != 1 || b != 0 {
 			t.Errorf("the gauge is %v on c and %v on b", c, b)
 		}
@@ -104,7 +104,7 @@ func TestDrainThroughKills(t *testing.T) {
 		}
 
 		w.start("a", 3)
-		w.undoDrain("b", "c")
+		undoDrain(w, "b", "c")
 		if in := w.end("b", waiting); string(in.Output) != `["c"]` {
 			t.Errorf("the waiting activity ended with %s and %+v", in.Output, in.Failure)
 		}
@@ -117,10 +117,10 @@ func TestCodeOfADrainedNodeWaits(t *testing.T) {
 		w.drain("n3", "n3")
 		orchestration, caller := w.submit(startOf("rare", "r", 1)), w.submit(startOf("take", "t", "x"))
 		for _, by := range []string{"n1", "n3"} {
-			w.waitsForDrained(by, orchestration, "n3")
-			w.waitsForDrained(by, caller, "n3")
+			waitsForDrained(w, by, orchestration, "n3")
+			waitsForDrained(w, by, caller, "n3")
 		}
-		w.undoDrain("n1", "n3")
+		undoDrain(w, "n1", "n3")
 		w.endsAs(orchestration, history.Completed, "2")
 		w.endsAs(caller, history.Completed, "1")
 	})
@@ -141,8 +141,8 @@ func TestOperationOfADrainedNodeDoesNotFail(t *testing.T) {
 		id := tally.Key("k").ID()
 		w.signal(w.nodes["a"], id, "double", 21, requestNow("double"))
 		time.Sleep(5 * time.Second) // longer than the wait
-		w.waitsForDrained("b", entityRef(id), "c")
-		w.undoDrain("a", "c")
+		waitsForDrained(w, "b", entityRef(id), "c")
+		undoDrain(w, "a", "c")
 		w.settled(w.nodes["a"], id, hasState("42"))
 	})
 }
@@ -163,7 +163,7 @@ func TestWorkersLeaveADrainedNode(t *testing.T) {
 		}
 		sentAway(<-idle.ended)
 		second := w.submit(startOf("script", stays, 0))
-		w.waitsForDrained("n3", second, "n2")
+		waitsForDrained(w, "n3", second, "n2")
 		if len(p.ended) > 0 || len(p.items) > 0 {
 			t.Fatal("the worker was sent away with its item, or has got another one")
 		}
@@ -171,14 +171,14 @@ func TestWorkersLeaveADrainedNode(t *testing.T) {
 		sentAway(<-p.ended)
 		w.drainWaits("n1", "n2")
 		sentAway(w.nodes["n2"].ConnectWorker(w.within(time.Minute), workers.Hello{Caller: p.from}, nil))
-		w.waitsForDrained("n3", first, "n2")
-		w.waitsForDrained("n3", second, "n2")
+		waitsForDrained(w, "n3", first, "n2")
+		waitsForDrained(w, "n3", second, "n2")
 
 		p = w.puppet("n3", workers.Hello{})
 		if a, b := p.next(), p.next(); (a.GetActivityRequest() == nil) == (b.GetActivityRequest() == nil) {
 			t.Errorf("the worker gets %v and %v, want an activity and an episode", a, b)
 		}
-		w.undoDrain("n2", "n2")
+		undoDrain(w, "n2", "n2")
 		w.puppet("n2", workers.Hello{})
 	})
 }
@@ -201,7 +201,7 @@ func TestDrainedNodesLeadIfNoOtherCan(t *testing.T) {
 		b := w.nodes["b"]
 		w.run(b, b, startOf("count", "entities only", "k"))
 		ref := w.launch(b, startOf("chain", "with an activity", 1))
-		w.waitsForDrained("c", ref, "b")
+		waitsForDrained(w, "c", ref, "b")
 		w.eventually(b, "a drain says why it cannot end", func(d cluster.Description) bool {
 			return strings.Contains(fmt.Sprint(nodeIn(d, "b").DrainWaitsFor, nodeIn(d, "c").DrainWaitsFor), "drained or down")
 		})
@@ -222,7 +222,7 @@ func TestDrainOfTheOnlyVoter(t *testing.T) {
 			return len(p.Replicas) == 2 && !p.Replicas[0].Voter
 		}))
 		w.crash("a")
-		w.fansOutTo("without a", "b")
+		fansOutTo(w, "without a", "b")
 	})
 }
 
@@ -240,7 +240,7 @@ func TestDrainedNodeLendsItsShareOfALimit(t *testing.T) {
 			if in := w.run(w.nodes["a"], w.nodes["a"], startOf("jobs", "without "+node, 2)); strings.Contains(string(in.Output), node) {
 				t.Errorf("%s is drained, and the activities ran on %s", node, in.Output)
 			}
-			w.undoDrain("a", node)
+			undoDrain(w, "a", node)
 		}
 	})
 }
@@ -263,9 +263,9 @@ func TestWhoInheritsADrain(t *testing.T) {
 			w.until("c serves", func() bool { return w.nodes["c"].Serving(t.Context()) == nil })
 		}
 		replace(false)
-		w.fansOutTo("with a new disk", "a", "b")
+		fansOutTo(w, "with a new disk", "a", "b")
 		replace(true)
-		w.fansOutTo("after the removal", "a", "b", "c")
+		fansOutTo(w, "after the removal", "a", "b", "c")
 
 		for _, name := range []string{"a", "b", "c"} {
 			w.crash(name)
@@ -273,7 +273,7 @@ func TestWhoInheritsADrain(t *testing.T) {
 		time.Sleep(2 * testDeathDelay) // until they count as dead
 		delete(w.disks, "c")
 		w.restore("c", backup)
-		w.fansOutTo("restored", "c")
+		fansOutTo(w, "restored", "c")
 	})
 }
 

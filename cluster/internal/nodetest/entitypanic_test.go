@@ -20,7 +20,7 @@ var (
 )
 
 // bindMoneybox binds an operation that panics in all nodes whose program is not "repaired".
-func (w *testCluster) bindMoneybox(programs map[string]string) {
+func bindMoneybox(w *testCluster, programs map[string]string) {
 	w.configure = func(c *cluster.Config) { c.Program = programs[c.Name] }
 	w.bind = func(r *reprise.Registry, node string) {
 		repaired := programs[node] == "repaired"
@@ -41,7 +41,7 @@ func hasPanicked(e leader.Entity) bool {
 func TestEntitiesThatPanicContinueOnARepairedNode(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		programs := map[string]string{"n1": "bad", "n2": "bad", "n3": "bad"}
-		w.bindMoneybox(programs)
+		bindMoneybox(w, programs)
 		for _, name := range []string{"n1", "n2", "n3"} {
 			w.start(name, 3)
 		}
@@ -76,7 +76,7 @@ func TestEntitiesThatPanicContinueOnARepairedNode(t *testing.T) {
 
 func TestPanicFailsItsOperationUntilTheUpgrade(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bindMoneybox(nil)
+		bindMoneybox(w, nil)
 		w.threeOlder()
 		a, id := w.nodes["a"], moneybox.Key("1").ID()
 		w.signal(a, id, "fill", 1, leader.RequestIdentity{})

@@ -59,7 +59,7 @@ func bindTwoSteps(ran *ledger, release <-chan struct{}) func(*reprise.Registry, 
 }
 
 // freezeBetweenSteps freezes the cluster while the first steps run.
-func (w *testCluster) freezeBetweenSteps(n *testNode, ran *ledger, release chan<- struct{}) {
+func freezeBetweenSteps(w *testCluster, n *testNode, ran *ledger, release chan<- struct{}) {
 	w.t.Helper()
 	for _, how := range twoStepWays {
 		w.launch(n, startOf("two-steps", how, how))
@@ -68,7 +68,7 @@ func (w *testCluster) freezeBetweenSteps(n *testNode, ran *ledger, release chan<
 	if err := n.FreezeCluster(w.within(1100 * time.Millisecond)); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `activity "frozen.step"`) {
 		w.t.Fatalf("a freeze while activities run: %v", err)
 	}
-	w.refusesChanges(n)
+	refusesChanges(w, n)
 	if a, err := n.Why(w.within(time.Minute), refOf("plain")); err != nil || !strings.Contains(strings.Join(a.Sentences, " "), "frozen.step") {
 		w.t.Errorf("why, of an instance for which the freeze waits: %q, %v", a.Sentences, err)
 	}
@@ -79,7 +79,7 @@ func (w *testCluster) freezeBetweenSteps(n *testNode, ran *ledger, release chan<
 	w.eventually(n, "the freeze completes without its caller", func(d cluster.Description) bool { return d.Frozen && !d.Freezing })
 }
 
-func (w *testCluster) refusesChanges(n *testNode) {
+func refusesChanges(w *testCluster, n *testNode) {
 	w.t.Helper()
 	for i := range 20 {
 		if _, err := n.StartInstance(w.within(time.Minute), startOf("chain", fmt.Sprint("refused-", i), 1)); !errors.Is(err, leader.ErrFrozen) {
@@ -95,7 +95,7 @@ func (w *testCluster) refusesChanges(n *testNode) {
 }
 
 // eachStepRanOnce waits for the end of all instances.
-func (w *testCluster) eachStepRanOnce(ran *ledger) {
+func eachStepRanOnce(w *testCluster, ran *ledger) {
 	w.t.Helper()
 	var want []string
 	for _, how := range twoStepWays {
@@ -119,7 +119,7 @@ func TestFreezeLastsUntilTheThaw(t *testing.T) {
 					c.TuneLeader = func(l *leader.Config) { l.Freeze = func() freeze.State { return freeze.State{} } }
 				}
 				w.three()
-				w.freezeBetweenSteps(w.nodes["b"], ran, release)
+				freezeBetweenSteps(w, w.nodes["b"], ran, release)
 				for _, name := range []string{"a", "b", "c"} {
 					if kills {
 						w.crash(name)
@@ -129,7 +129,7 @@ func TestFreezeLastsUntilTheThaw(t *testing.T) {
 					pass(10 * time.Second)
 				}
 				n := w.nodes["c"]
-				w.refusesChanges(n)
+				refusesChanges(w, n)
 				w.everyNodeSays("reprise_cluster_frozen", 1)
 				a, err := n.Why(w.within(time.Minute), refOf("plain"))
 				if err != nil || !strings.Contains(strings.Join(a.Sentences, " "), "the cluster's freeze") || !slices.Contains(a.Advice[0].Command, "thaw") {
@@ -147,7 +147,7 @@ func TestFreezeLastsUntilTheThaw(t *testing.T) {
 				if _, err := n.FreezeWaitsFor(w.within(time.Minute), 0); !errors.Is(err, cluster.ErrThawed) {
 					t.Errorf("a wait after the thaw: %v", err)
 				}
-				w.eachStepRanOnce(ran)
+				eachStepRanOnce(w, ran)
 				w.run(n, n, startOf("chain", "refused-0", 1))
 			})
 		})
@@ -179,13 +179,13 @@ func TestRestoreOfAFrozenCluster(t *testing.T) {
 				w.bind = bindTwoSteps(ran, release)
 				n := w.start("a", 1)
 				w.ready()
-				w.freezeBetweenSteps(n, ran, release)
+				freezeBetweenSteps(w, n, ran, release)
 				backup, _, _ := w.backUp(n)
 				late := startOf("chain", "late", 1)
 				late.Identity = requestNow("sent to the old cluster")
 
 				n = w.redeal(backup, cluster.RestoreConfig{Partitions: partitions, Resume: true, StillFrozen: true})
-				w.eachStepRanOnce(ran)
+				eachStepRanOnce(w, ran)
 				w.run(n, n, late)
 
 				// That cluster has done the work, so the next one must not trust the freeze.

@@ -17,7 +17,7 @@ import (
 )
 
 // steadyWorker connects a worker that ends each run in one step. It returns a function that lists the steps so far.
-func (w *testCluster) steadyWorker(node string, limit int, step time.Duration) func() []history.InstanceID {
+func steadyWorker(w *testCluster, node string, limit int, step time.Duration) func() []history.InstanceID {
 	p := w.puppet(node, workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: int32(limit)}})
 	var mu sync.Mutex
 	var got []history.InstanceID
@@ -64,7 +64,7 @@ func (w *testCluster) submitMany(name string, n int) (refs []leader.InstanceRef)
 }
 
 // creations waits until all runs have completed, and returns when their leaders got them.
-func (w *testCluster) creations(within time.Duration, refs []leader.InstanceRef) []time.Time {
+func creations(w *testCluster, within time.Duration, refs []leader.InstanceRef) []time.Time {
 	var waits sync.WaitGroup
 	ctx, created := w.within(within), make([]time.Time, len(refs))
 	for i, ref := range refs {
@@ -80,7 +80,7 @@ func (w *testCluster) creations(within time.Duration, refs []leader.InstanceRef)
 	return created
 }
 
-func (w *testCluster) hasParkedNothing() {
+func hasParkedNothing(w *testCluster) {
 	w.t.Helper()
 	for name, n := range w.nodes {
 		for _, l := range n.Replicas.Leaders() {
@@ -98,7 +98,7 @@ func TestFullWorkerParksNothing(t *testing.T) {
 	}{{1000, 10, 500 * time.Millisecond}, {12, 1, 2 * time.Second}, {100, 10, 2 * time.Second}} {
 		t.Run(fmt.Sprint(c.runs), func(t *testing.T) {
 			withThreeNodes(t, func(t *testing.T, w *testCluster) {
-				steps := w.steadyWorker("n2", c.limit, c.step)
+				steps := steadyWorker(w, "n2", c.limit, c.step)
 				busyUntil := time.Now().Add(time.Duration(c.runs/c.limit) * c.step)
 				refs := w.submitMany("script", c.runs)
 				last := refs[c.runs-1]
@@ -107,8 +107,8 @@ func TestFullWorkerParksNothing(t *testing.T) {
 					t.Errorf("the last run waits for %#v", got)
 				}
 				w.allComplete(6*c.step, w.submit(startOf("other", "other", 0)))
-				created := w.creations(time.Until(busyUntil)*5/4+4*c.step, refs) // the worker stays in use
-				w.hasParkedNothing()
+				created := creations(w, time.Until(busyUntil)*5/4+4*c.step, refs) // the worker stays in use
+				hasParkedNothing(w)
 
 				// The steps that a leader starts at the same time have no order among them.
 				waiting := make(map[uint32][]time.Time)
@@ -135,16 +135,16 @@ func TestFullWorkerParksNothing(t *testing.T) {
 
 func TestBacklogOfAFullWorkerOutlivesALeader(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
-		w.steadyWorker("n2", 4, 500*time.Millisecond)
+		steadyWorker(w, "n2", 4, 500*time.Millisecond)
 		refs := w.submitMany("script", 90)
 		w.crash("n3")
 		w.allComplete(time.Minute, refs...)
-		w.hasParkedNothing()
+		hasParkedNothing(w)
 	})
 }
 
 // parkedUnbound returns what the alert on missing code counts.
-func (w *testCluster) parkedUnbound() (sum int64) {
+func parkedUnbound(w *testCluster) (sum int64) {
 	for _, n := range w.nodes {
 		for _, l := range n.Replicas.Leaders() {
 			sum += l.Stats().Counts.Parked[partition.Unbound]
@@ -171,7 +171,7 @@ func TestBacklogOutlivesTheNodeOfItsWorker(t *testing.T) {
 				refs := w.submitMany("script", 160)
 				w.crash("n2")
 				time.Sleep(away) // of simulated time, until the worker connects again
-				steps := w.steadyWorker("n3", limit, 500*time.Millisecond)
+				steps := steadyWorker(w, "n3", limit, 500*time.Millisecond)
 				w.until("the worker has a turn", func() bool { return len(steps()) > 0 })
 				for _, g := range w.troublesAt("n1") {
 					if g.Code == "unknown-name" || g.Code == "no-worker" {
@@ -179,7 +179,7 @@ func TestBacklogOutlivesTheNodeOfItsWorker(t *testing.T) {
 					}
 				}
 				w.until("the worker has had half", func() bool { return len(steps()) >= len(refs)/2 })
-				if n, all := w.parkedUnbound(), w.troublesAt("n1"); n > 0 || len(all) > 0 {
+				if n, all := parkedUnbound(w), w.troublesAt("n1"); n > 0 || len(all) > 0 {
 					t.Errorf("%d runs are parked, and the troubles are %+v", n, all)
 				}
 				w.allComplete(time.Minute, refs...)
@@ -194,7 +194,7 @@ func TestBacklogOutlivesTheNodeOfItsWorker(t *testing.T) {
 }
 
 // allNeedPerson checks the first cause of some runs, on all nodes.
-func (w *testCluster) allNeedPerson(want bool, refs []leader.InstanceRef) {
+func allNeedPerson(w *testCluster, want bool, refs []leader.InstanceRef) {
 	w.t.Helper()
 	for name, n := range w.nodes {
 		for _, ref := range refs {
@@ -211,28 +211,28 @@ func TestBacklogOfAHungWorkerNeedsAPerson(t *testing.T) {
 		w.submit(startOf("script", "first", 0))
 		p.decide(p.next(), endAction(history.Completed, "1"))
 		refs := w.submitMany("script", 30)
-		w.allNeedPerson(false, refs)
+		allNeedPerson(w, false, refs)
 		w.tells(2*stepTimeout, refs[29], "in the queue for the workers", "its workers do not answer", "Restart the workers")
 		w.tells(0, refs[1], "its workers do not answer", "Restart the workers")
-		w.allNeedPerson(true, refs)
+		allNeedPerson(w, true, refs)
 		if all := w.troublesAt("n3"); len(all) != 1 || all[0].Code != "workers-silent" || !all[0].NeedsPerson || all[0].Count != 30 || all[0].Example == "" {
 			t.Errorf("the troubles are %+v", all)
 		}
 
 		p.decide(p.next(), endAction(history.Completed, "1"))
 		w.tells(stepTimeout/2, refs[29], "Wait, or start another worker")
-		w.allNeedPerson(false, refs)
-		w.hasParkedNothing()
+		allNeedPerson(w, false, refs)
+		hasParkedNothing(w)
 		if all := w.troublesAt("n3"); len(all) > 0 {
 			t.Errorf("after an answer, the troubles are %+v", all)
 		}
 
 		w.crash("n3")
 		w.tells(20*stepTimeout, refs[29], "the workers do not continue")
-		if w.parkedUnbound() == 0 {
+		if parkedUnbound(w) == 0 {
 			t.Error("no run is parked")
 		}
-		w.steadyWorker("n1", 4, 100*time.Millisecond)
+		steadyWorker(w, "n1", 4, 100*time.Millisecond)
 		w.allComplete(time.Minute, refs...)
 	})
 }
@@ -247,7 +247,7 @@ func TestHungWorkerThatConnectsAgainNeedsAPerson(t *testing.T) {
 		time.Sleep(time.Second) // of simulated time, as an SDK does
 		p = w.puppet("n2", hello)
 		w.tells(stepTimeout/2, refs[29], "its workers do not answer")
-		w.allNeedPerson(true, refs)
+		allNeedPerson(w, true, refs)
 
 		p.leave() // an operator restarts it
 		<-p.ended
@@ -263,14 +263,14 @@ func TestHungWorkerThatConnectsAgainNeedsAPerson(t *testing.T) {
 // The runs wait much longer than a step may take.
 func TestBacklogOfASlowWorkerNeedsNobody(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		w.steadyWorker("n2", 1, stepTimeout*3/4)
+		steadyWorker(w, "n2", 1, stepTimeout*3/4)
 		refs := w.submitMany("script", 18)
 		for range 12 {
 			time.Sleep(stepTimeout) // of simulated time, between the looks
-			w.allNeedPerson(false, refs)
+			allNeedPerson(w, false, refs)
 		}
 		w.allComplete(time.Minute, refs...)
-		w.hasParkedNothing()
+		hasParkedNothing(w)
 	})
 }
 

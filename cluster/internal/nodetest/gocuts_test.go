@@ -102,7 +102,7 @@ func behindLimits(t *testing.T, test func(w *testCluster, ship func(string) lead
 	})
 }
 
-func (w *testCluster) untilWhySays(ref leader.InstanceRef, want string) {
+func untilWhySays(w *testCluster, ref leader.InstanceRef, want string) {
 	w.t.Helper()
 	w.until("why says "+want, func() bool {
 		a, err := w.nodes["n1"].Why(w.within(time.Minute), ref)
@@ -123,7 +123,7 @@ func TestWorkThatAProxyCutsOffWaitsAlone(t *testing.T) {
 					w.allComplete(5*time.Second, ship(`{"Result":10000}`))
 					pass(3 * time.Second)
 				}
-				w.untilWhySays(stuck, says)
+				untilWhySays(w, stuck, says)
 				if n := strings.Count(w.logged(), "worker disconnected"); n > 12 {
 					w.t.Errorf("the worker was cut off %d times", n)
 				}
@@ -162,7 +162,7 @@ func TestWhatFitsThroughAProxyAloneGetsThrough(t *testing.T) {
 func TestAResultThatIsCutOffAndUnwantedIsDropped(t *testing.T) {
 	behindLimits(t, func(w *testCluster, ship func(string) leader.InstanceRef, _ *atomic.Bool) {
 		ref := ship(`{"Result":1500000}`)
-		w.untilWhySays(ref, "a proxy")
+		untilWhySays(w, ref, "a proxy")
 		if err := w.nodes["n1"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
 			w.t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestDiskLostTwice(t *testing.T) {
 			w.start("c", 3)
 		}
 		replaceDisk()
-		for deadline := time.Now().Add(time.Minute); !w.newFollower("c"); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); !newFollower(w, "c"); time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("the new replicas of c never follow without a vote")
 			}
@@ -45,7 +45,7 @@ func TestDiskLostTwice(t *testing.T) {
 
 // newFollower reports whether a leader has a replica on a node that is caught up, while another one that
 // the node has lost still has the vote.
-func (w *testCluster) newFollower(name peer.NodeID) bool {
+func newFollower(w *testCluster, name peer.NodeID) bool {
 	for _, n := range w.nodes {
 		for _, r := range n.Replicas.All() {
 			follows, votes := false, false

@@ -26,7 +26,7 @@ type newsReader struct {
 }
 
 // readNews starts three nodes, lets them come to rest, and reads the first news of n1.
-func (w *testCluster) readNews() *newsReader {
+func readNews(w *testCluster) *newsReader {
 	w.t.Helper()
 	for _, name := range []string{"n1", "n2", "n3"} {
 		w.start(name, 3)
@@ -82,7 +82,7 @@ func (r *newsReader) hearsOfCommits(prefix string, within time.Duration) {
 
 func TestNewsThroughFailovers(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		r := w.readNews()
+		r := readNews(w)
 		if r.next(3 * newsLinger) {
 			t.Error("a cluster at rest has news")
 		}
@@ -121,7 +121,7 @@ func TestCostOfNews(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var asked atomic.Int64
 		w.configure = func(c *cluster.Config) { c.Network = pulseCounter{c.Network.(*peer.MemoryNode), &asked} }
-		r := w.readNews()
+		r := readNews(w)
 		var readers sync.WaitGroup
 		for range 20 {
 			other := *r
@@ -173,7 +173,7 @@ func TestStrainComesBeforeOverload(t *testing.T) {
 				c.TuneLeader = func(c *leader.Config) { c.Meter = heldMeter{c.Meter, &held} }
 			}
 		}
-		r := w.readNews()
+		r := readNews(w)
 		strained := func() string {
 			return strings.Join(slices.DeleteFunc([]string{"n1", "n2"}, func(name string) bool { return !w.nodes[name].Strained() }), " ")
 		}

@@ -80,7 +80,7 @@ func TestNodeGetsWorkAfterThatOfOtherLeaders(t *testing.T) {
 
 // overtakeAnswer moves the partition of an instance from a to c, while the answer of a to what b sends is on its way.
 // So the survey of the new leader reaches b first.
-func (w *testCluster) overtakeAnswer(ref leader.InstanceRef, send func()) {
+func overtakeAnswer(w *testCluster, ref leader.InstanceRef, send func()) {
 	from, to := w.nodes["a"], w.nodes["c"]
 	p, _ := from.Router.PartitionOf(ref)
 	w.network.SetLink("a", "b", peer.Fault{MinDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond})
@@ -100,7 +100,7 @@ func TestActivityIsGivenBackDuringHandOver(t *testing.T) {
 		p := w.puppet("b", workers.Hello{})
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{OnWorker: true}}))
 		it := p.next()
-		w.overtakeAnswer(ref, func() {
+		overtakeAnswer(w, ref, func() {
 			p.must(p.say(history.ActivityWork, it.CompletionToken, nil))
 			time.Sleep(time.Millisecond) // until a has answered
 		})
@@ -115,8 +115,8 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 		w.bind, w.configure = bindChores, withLittleRoom(1)
 		w.three()
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{Millis: 1000, Node: "b"}, {Node: "b"}, {Node: "b"}}))
-		time.Sleep(990 * time.Millisecond)                                  // until just before the first activity ends
-		w.overtakeAnswer(ref, func() { time.Sleep(30 * time.Millisecond) }) // until b has sent the result
+		time.Sleep(990 * time.Millisecond)                                   // until just before the first activity ends
+		overtakeAnswer(w, ref, func() { time.Sleep(30 * time.Millisecond) }) // until b has sent the result
 		w.endsSoon(ref)
 	})
 }

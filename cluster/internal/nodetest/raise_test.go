@@ -48,7 +48,7 @@ func lowerLevel(ctx context.Context, n *testNode, level int) error {
 
 // threeAtLevel starts three nodes of the previous release in a cluster with a format level. It returns the leader of
 // the system group, and the others.
-func (w *testCluster) threeAtLevel(level int) (first string, others []string) {
+func threeAtLevel(w *testCluster, level int) (first string, others []string) {
 	w.t.Helper()
 	w.threeOlder()
 	first = w.eventually(w.nodes["a"], "the leaders are spread", spreadAsPreferred).Partitions[0].Leader
@@ -102,7 +102,7 @@ func ageDirectory(t *testing.T, disk vfs.FS) {
 
 // stopOld stops nodes of a cluster with a lowered level. Those that start from now on run this release, and never
 // finish an upgrade by themselves.
-func (w *testCluster) stopOld(names ...string) {
+func stopOld(w *testCluster, names ...string) {
 	w.t.Helper()
 	for _, name := range names {
 		w.crash(name)
@@ -113,7 +113,7 @@ func (w *testCluster) stopOld(names ...string) {
 }
 
 // haveLevel checks the layouts and the directories of all running nodes.
-func (w *testCluster) haveLevel(want int) {
+func haveLevel(w *testCluster, want int) {
 	w.t.Helper()
 	for name, n := range w.nodes {
 		w.until(fmt.Sprint(name, " has level ", want), func() bool {
@@ -124,7 +124,7 @@ func (w *testCluster) haveLevel(want int) {
 }
 
 // waitsForLevel checks that a node leads no partition and serves nobody, and says why.
-func (w *testCluster) waitsForLevel(name string) {
+func waitsForLevel(w *testCluster, name string) {
 	w.t.Helper()
 	n := w.nodes[name]
 	for range 60 { // longer than leaders wait before they go back to their preferred node
@@ -144,22 +144,22 @@ func (w *testCluster) waitsForLevel(name string) {
 func TestOldClusterRisesWithoutItsDeadNode(t *testing.T) {
 	for level := 1; level < older; level++ {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.threeAtLevel(level)
+			threeAtLevel(w, level)
 			open := startOf("list", "open", collection{Want: 1})
 			if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), open); err != nil {
 				t.Fatal(err)
 			}
-			w.stopOld("a", "b", "c")
+			stopOld(w, "a", "b", "c")
 			a := w.start("a", 0)
 			if got := a.Data.Record().Format; got != older {
 				t.Errorf("from level %d: the open directory has level %d", level, got)
 			}
 			if level == 1 {
-				w.waitsForLevel("a")
+				waitsForLevel(w, "a")
 			}
 			w.start("b", 0)
 			w.ready()
-			w.haveLevel(older)
+			haveLevel(w, older)
 			if err := a.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: open.Instance, Name: item.Name(), Data: history.Payload("1")}); err != nil {
 				t.Fatal(err)
 			}
@@ -170,7 +170,7 @@ func TestOldClusterRisesWithoutItsDeadNode(t *testing.T) {
 			}
 			w.start("c", 0)
 			w.ready()
-			w.haveLevel(older)
+			haveLevel(w, older)
 		})
 	}
 }
@@ -180,11 +180,11 @@ func TestOldClusterRisesWithoutItsDeadNode(t *testing.T) {
 func TestFirstNewNodeRaisesARunningCluster(t *testing.T) {
 	for _, level := range []int{older - 1, older - 3} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			first, others := w.threeAtLevel(level)
-			w.stopOld(others[0])
+			first, others := threeAtLevel(w, level)
+			stopOld(w, others[0])
 			n := w.start(others[0], 0)
 			w.ready()
-			w.haveLevel(older)
+			haveLevel(w, older)
 			w.run(n, w.nodes[first], startOf("chain", "x", 2))
 			w.upgrade(others[0], older)
 		})
@@ -195,7 +195,7 @@ func TestFirstNewNodeRaisesARunningCluster(t *testing.T) {
 func TestNewNodeWaitsForTheLevel(t *testing.T) {
 	for _, deadNodeStarts := range []bool{true, false} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			first, others := w.threeAtLevel(older - 1)
+			first, others := threeAtLevel(w, older-1)
 			// A fourth node is dead. Without the one that restarts, each group still has a majority.
 			withDead := func(l *layout.Layout) *layout.Layout {
 				next := *l
@@ -205,9 +205,9 @@ func TestNewNodeWaitsForTheLevel(t *testing.T) {
 			if _, err := w.nodes[first].Control.System.Change(w.within(time.Minute), withDead); err != nil {
 				t.Fatal(err)
 			}
-			w.stopOld(others[0])
+			stopOld(w, others[0])
 			n := w.start(others[0], 0)
-			w.waitsForLevel(others[0])
+			waitsForLevel(w, others[0])
 			w.run(w.nodes[first], w.nodes[others[1]], startOf("chain", "old", 2))
 			if err := n.Serving(w.within(time.Minute)); !strings.Contains(fmt.Sprint(err), "d did not promise") {
 				t.Errorf("it says: %v", err)
@@ -215,11 +215,11 @@ func TestNewNodeWaitsForTheLevel(t *testing.T) {
 			if deadNodeStarts {
 				w.start("d", 0)
 			} else {
-				w.stopOld(first)
+				stopOld(w, first)
 				w.start(first, 0)
 			}
 			w.ready()
-			w.haveLevel(older)
+			haveLevel(w, older)
 			w.run(n, n, startOf("chain", "new", 2))
 		})
 	}
@@ -234,14 +234,14 @@ func TestLevelWithoutPeers(t *testing.T) {
 			if err := lowerLevel(w.within(time.Minute), n, level); err != nil {
 				t.Fatal(err)
 			}
-			w.stopOld("a")
+			stopOld(w, "a")
 			w.configure = nil
 			w.start("a", 0)
 			w.ready()
 			if w.level() != newer {
 				t.Errorf("from level %d: it is ready at level %d", level, w.level())
 			}
-			w.haveLevel(newer)
+			haveLevel(w, newer)
 		})
 	}
 }
@@ -253,7 +253,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 			w.start(name, 3)
 		}
 		w.ready()
-		w.haveLevel(newer)
+		haveLevel(w, newer)
 	})
 }
 
@@ -275,7 +275,7 @@ func TestLevelOfARestoredCluster(t *testing.T) {
 			}
 			w.configure = func(cfg *cluster.Config) { cfg.UpgradeAfter = c.after }
 			a = w.restore("a", backup)
-			w.haveLevel(c.want)
+			haveLevel(w, c.want)
 			hub, err := a.TaskHub(w.within(time.Minute), history.DefaultTaskHub)
 			if keepsAll := hub.Settings.Retain == (history.Retention{}); err != nil || keepsAll != (c.level < 3) {
 				t.Errorf("%+v: it retains %+v, %v", c, hub.Settings.Retain, err)

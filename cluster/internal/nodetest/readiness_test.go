@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-func (w *testCluster) readyz(name string) (ready bool, text string) {
+func readyz(w *testCluster, name string) (ready bool, text string) {
 	answer := httptest.NewRecorder()
 	w.nodes[name].HTTPHandler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 	return answer.Code == http.StatusOK, answer.Body.String()
@@ -39,7 +39,7 @@ func TestReadyWithFurtherReplicas(t *testing.T) {
 				copied := false
 				for range 1500 {
 					for _, name := range rest {
-						ready, text := w.readyz(name)
+						ready, text := readyz(w, name)
 						if !ready {
 							t.Fatalf("%s: %s", name, text)
 						}
@@ -55,7 +55,7 @@ func TestReadyWithFurtherReplicas(t *testing.T) {
 				delete(w.disks, "d")
 				w.start("d", 0)
 				w.serving("d")
-				if _, text := w.readyz("d"); text != "ok\n" {
+				if _, text := readyz(w, "d"); text != "ok\n" {
 					t.Errorf("a restarted node is ready before it has all replicas: %s", text)
 				}
 				w.network.Isolate([]peer.NodeID{"d"}, []peer.NodeID{"a", "b", "c"})

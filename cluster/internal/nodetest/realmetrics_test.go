@@ -91,7 +91,7 @@ func missingIn(metrics, listed string, r promRule) (missing []string) {
 }
 
 // countedEverywhere waits until all nodes lead partitions and have counted their rows, and returns the ID of the cluster.
-func (w *testCluster) countedEverywhere() string {
+func countedEverywhere(w *testCluster) string {
 	w.t.Helper()
 	d := w.eventually(w.nodes["n1"], "leaders are spread", spreadAsPreferred)
 	for _, n := range w.nodes {
@@ -101,7 +101,7 @@ func (w *testCluster) countedEverywhere() string {
 }
 
 // addFlowControl creates so many queues and limiters that each node owns some.
-func (w *testCluster) addFlowControl() {
+func addFlowControl(w *testCluster) {
 	for i := range 12 {
 		w.changeQueue("n1", history.QueueChange{Queue: fmt.Sprint("q", i), InAll: new(1)})
 		if _, err := w.nodes["n1"].ChangeLimiter(w.t.Context(), "default", history.LimiterChange{Limiter: fmt.Sprint("l", i)}, leader.RequestIdentity{}); err != nil {
@@ -114,8 +114,8 @@ func (w *testCluster) addFlowControl() {
 func TestQueriesFitRealMetrics(t *testing.T) {
 	listed := docsPage(t, "reference/metrics.md")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
-		w.addFlowControl()
-		queries := slices.Concat(shippedRules(t), exampleRules(t), dashboardQueries(t, w.countedEverywhere()))
+		addFlowControl(w)
+		queries := slices.Concat(shippedRules(t), exampleRules(t), dashboardQueries(t, countedEverywhere(w)))
 		_, metrics := asked(w.nodes["n1"], "/metrics")
 		for _, r := range queries {
 			r.Expr = strings.ReplaceAll(r.Expr, `"report"`, `"rare"`) // only n3 binds it
@@ -177,8 +177,8 @@ func TestRealMetricsWithPromtool(t *testing.T) {
 	var graphed, idle, dead promSeries
 	var restarts []promSeries
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
-		w.addFlowControl()
-		queries = dashboardQueries(t, w.countedEverywhere())
+		addFlowControl(w)
+		queries = dashboardQueries(t, countedEverywhere(w))
 		w.run(w.nodes["n1"], w.nodes["n1"], startOf("chain", "c", 1))
 		_, metrics = asked(w.nodes["n1"], "/metrics")
 		graphed, idle = w.scrape(queries), w.scrape(rules)

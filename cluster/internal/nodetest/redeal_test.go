@@ -175,7 +175,7 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 			t.Errorf("the failed signals are %+v, %v", failed, err)
 		}
 		w.checkLodgers(n, lodgers)
-		w.checkDrips(drips)
+		checkDrips(w, drips)
 		for _, id := range streams {
 			items, _, err := readCounted(w.within(5*time.Minute), n, refOf(id))
 			for i := range countedItems + 1 {
@@ -184,13 +184,13 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 				}
 			}
 		}
-		w.checkEachTimeRanOnce(n, "often", 2*time.Second)
+		checkEachTimeRanOnce(w, n, "often", 2*time.Second)
 		w.backUp(n)
 	})
 }
 
 // checkDrips waits for the runs, and checks that their activities kept to the limiter.
-func (w *testCluster) checkDrips(ids []string) {
+func checkDrips(w *testCluster, ids []string) {
 	times := make([]time.Time, len(ids))
 	for i, id := range ids {
 		if err := json.Unmarshal(w.end("a", refOf(id)).Output, &times[i]); err != nil {
@@ -206,7 +206,7 @@ func (w *testCluster) checkDrips(ids []string) {
 }
 
 // checkEachTimeRanOnce pauses a schedule, and compares its runs with the logbook.
-func (w *testCluster) checkEachTimeRanOnce(n *testNode, name string, every time.Duration) {
+func checkEachTimeRanOnce(w *testCluster, n *testNode, name string, every time.Duration) {
 	if _, err := w.schedule(n, schedule.Command{Action: schedule.Pause}, name); err != nil {
 		w.t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (w *testCluster) exporter(release string, bind func(*reprise.Registry, stri
 	return w.goWorker("w-"+release, "n3", r, func(c *goworker.Config) { c.Program = release })
 }
 
-func (w *testCluster) startExports(modes ...string) {
+func startExports(w *testCluster, modes ...string) {
 	for _, mode := range modes {
 		w.launch(w.nodes["n3"], startOf("export", mode, mode))
 	}
@@ -79,7 +79,7 @@ func (w *testCluster) startExports(modes ...string) {
 }
 
 // showsReleases checks the status, the release and the other releases of a run, and then those of its attempts.
-func (w *testCluster) showsReleases(id, want string) {
+func showsReleases(w *testCluster, id, want string) {
 	w.t.Helper()
 	in := w.status(w.nodes["n3"], refOf(id))
 	drawn, err := w.nodes["n3"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: in.Ref})
@@ -96,7 +96,7 @@ func (w *testCluster) showsReleases(id, want string) {
 	}
 }
 
-func (w *testCluster) countsForRelease(release string, want int64) {
+func countsForRelease(w *testCluster, release string, want int64) {
 	w.t.Helper()
 	got, err := w.nodes["n3"].CountInstances(w.within(time.Minute), cluster.CountQuery{Hub: "default", Filter: history.Filter{Release: release}})
 	if err != nil || got.Groups[""] != want {
@@ -115,7 +115,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 	withPlainNodes(t, func(t *testing.T, w *testCluster) {
 		w.exporter("v1", bindExportRun)
 		bad := w.exporter("bad", bindExportStep)
-		w.startExports("idle", "fails", "parent", "retries", "hangs")
+		startExports(w, "idle", "fails", "parent", "retries", "hangs")
 		bad.stop()
 		for _, node := range []string{"n1", "n2"} {
 			w.crash(node)
@@ -123,13 +123,13 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 			w.start(node, 3)
 			w.ready()
 		}
-		w.showsReleases("fails", "Failed v1[bad] #1:bad")
-		w.showsReleases("parent", "Failed v1[bad]")
-		w.showsReleases("retries", "Running v1[bad] #1:bad")
+		showsReleases(w, "fails", "Failed v1[bad] #1:bad")
+		showsReleases(w, "parent", "Failed v1[bad]")
+		showsReleases(w, "retries", "Running v1[bad] #1:bad")
 		w.whySays(refOf("fails"), "Release v1 of your code ran fails last.", "of fails ran on release bad.")
 		w.whySays(refOf("retries"), "of retries ran on release bad.")
-		w.countsForRelease("bad", 5) // with the child
-		w.countsForRelease("ba", 0)
+		countsForRelease(w, "bad", 5) // with the child
+		countsForRelease(w, "ba", 0)
 
 		w.exporter("v3", bindExportStep)
 		if _, err := w.rewindRelease("\n"); !errors.Is(err, leader.ErrInvalid) {
@@ -139,9 +139,9 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 			t.Fatalf("the job has matched %d: %v", n, err)
 		}
 		time.Sleep(2 * time.Minute) // simulated; the bad release is gone, and the runs end
-		w.showsReleases("retries", "Completed v1[bad v3] #1:bad #2:v3")
-		w.showsReleases("parent", "Completed v1[bad v3]")
-		w.countsForRelease("v3", 5)
+		showsReleases(w, "retries", "Completed v1[bad v3] #1:bad #2:v3")
+		showsReleases(w, "parent", "Completed v1[bad v3]")
+		countsForRelease(w, "v3", 5)
 
 		const purge = "/instances?createdTimeFrom=1999-01-01&release="
 		for _, c := range []struct{ method, path, want string }{
@@ -158,7 +158,7 @@ func TestOneJobRepairsWhatTheActivitiesOfAReleaseHaveTouched(t *testing.T) {
 				t.Errorf("%s %s: got %s, want %s", c.method, c.path, got.Body, c.want)
 			}
 		}
-		w.showsReleases("idle", "Completed v1[]")
+		showsReleases(w, "idle", "Completed v1[]")
 	})
 }
 
@@ -166,16 +166,16 @@ func TestARunKeepsTheReleasesOfItsEarlierTurns(t *testing.T) {
 	for next, want := range map[string]string{"v3": "Completed v3[bad]", strings.Repeat("0a", 16): "Completed 0a0a0a0a0a0a[bad]"} {
 		withPlainNodes(t, func(t *testing.T, w *testCluster) {
 			bad := w.exporter("bad", bindExportRun)
-			w.startExports("panics", "continues")
-			w.showsReleases("panics", "Pending bad[]")
+			startExports(w, "panics", "continues")
+			showsReleases(w, "panics", "Pending bad[]")
 			w.whySays(refOf("panics"), "Release bad of your code ran panics last.")
 			bad.stop()
 			w.exporter(next, bindExportRun)
-			w.startExports("idle")
+			startExports(w, "idle")
 			time.Sleep(2 * time.Minute) // simulated; the runs move
-			w.showsReleases("panics", want)
-			w.showsReleases("continues", want)
-			w.countsForRelease("bad", 2)
+			showsReleases(w, "panics", want)
+			showsReleases(w, "continues", want)
+			countsForRelease(w, "bad", 2)
 		})
 	}
 }
@@ -201,9 +201,9 @@ func TestRunsShowTheReleaseOfANode(t *testing.T) {
 			}
 			w.ready()
 			ids := strings.Fields("a b c d e f") // so that other nodes lead some
-			w.startExports(ids...)
+			startExports(w, ids...)
 			for _, id := range ids {
-				w.showsReleases(id, c.want)
+				showsReleases(w, id, c.want)
 			}
 			if _, err := w.rewindRelease("v1"); err != nil {
 				t.Errorf("a job for a release: %v", err)
@@ -230,13 +230,13 @@ func TestATurnThatIsNotRecordedNamesItsRelease(t *testing.T) {
 			})
 		}
 		good := w.exporter("v1", bind)
-		w.startExports("loops", "large")
+		startExports(w, "loops", "large")
 		good.stop()
 		w.exporter("bad", bind)
 		time.Sleep(3 * time.Minute) // simulated; the turn counts as stuck
 		w.whySays(refOf("loops"), "Release bad of your code ran loops last.")
-		w.showsReleases("large", "Failed bad[v1]")
-		w.countsForRelease("bad", 2)
+		showsReleases(w, "large", "Failed bad[v1]")
+		countsForRelease(w, "bad", 2)
 	})
 }
 

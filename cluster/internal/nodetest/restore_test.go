@@ -75,7 +75,7 @@ var (
 )
 
 // bindWaiting binds orchestrations that wait for something for long. Tokens of attempts go to the ledger.
-func (w *testCluster) bindWaiting(tokens *ledger) {
+func bindWaiting(w *testCluster, tokens *ledger) {
 	pending := bindJobs(func(ctx context.Context, _, _ string) (string, error) {
 		tokens.write("%s", reprise.Attempt(ctx).Token())
 		return "", reprise.ErrPending
@@ -100,7 +100,7 @@ func TestRestore(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var tokens ledger
-		w.bindWaiting(&tokens)
+		bindWaiting(w, &tokens)
 		old := w.start("a", 3)
 		w.start("b", 3)
 		w.start("c", 3)
@@ -306,7 +306,7 @@ func TestRestoreFailures(t *testing.T) {
 // node starts. Timers must not fire early for that, and clients can start instances.
 func TestRestoreWithWrongClock(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bindWaiting(new(ledger))
+		bindWaiting(w, new(ledger))
 		a := w.start("a", 1)
 		w.ready()
 		if _, err := a.StartInstance(w.within(time.Minute), startOf("nap", "nap", 30*time.Minute)); err != nil {

@@ -49,7 +49,7 @@ func (w *testCluster) stoppable(by *testNode, name string) {
 
 // starts starts instances by way of a node until stop is called, which returns those that the
 // cluster has acknowledged.
-func (w *testCluster) starts(by func() *testNode) (stop func() []leader.InstanceRef) {
+func starts(w *testCluster, by func() *testNode) (stop func() []leader.InstanceRef) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var wg sync.WaitGroup
 	var started []leader.InstanceRef
@@ -87,7 +87,7 @@ func TestReplaceAllDisks(t *testing.T) {
 		}
 		var mu sync.Mutex
 		by := w.nodes["a"]
-		stop := w.starts(func() *testNode {
+		stop := starts(w, func() *testNode {
 			mu.Lock()
 			defer mu.Unlock()
 			return by
@@ -183,7 +183,7 @@ func TestNewReplicaKnowsNothing(t *testing.T) {
 			w.start(name, 3)
 		}
 		w.ready()
-		stop := w.starts(func() *testNode { return w.nodes["a"] })
+		stop := starts(w, func() *testNode { return w.nodes["a"] })
 		time.Sleep(5 * time.Second)
 		stop()
 		w.crash("c")

@@ -18,7 +18,7 @@ import (
 var restartAsCopy = history.Change{Action: history.Restart, NewIDs: true}
 
 // busySchedule returns the first run of a schedule whose second run has just begun.
-func (w *testCluster) busySchedule(t *testing.T, takes time.Duration) (*testNode, leader.InstanceRef) {
+func busySchedule(w *testCluster, t *testing.T, takes time.Duration) (*testNode, leader.InstanceRef) {
 	w.bind = func(r *reprise.Registry, _ string) {
 		reprise.Bind(r, onTime, func(o *reprise.Orchestration, _ scheduled) (reprise.None, error) {
 			return reprise.None{}, o.Sleep(takes)
@@ -44,7 +44,7 @@ func (w *testCluster) busySchedule(t *testing.T, takes time.Duration) (*testNode
 // A job repeats its request after a crash. If the refusal came back as "not found", the job would skip the run.
 func TestScheduleRefusesARestartOnlyForNow(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		n, first := w.busySchedule(t, 5*time.Second)
+		n, first := busySchedule(w, t, 5*time.Second)
 		who := requestNow("copy")
 		if _, err := n.Changer.Apply(t.Context(), restartAsCopy, first, who); !errors.Is(err, leader.ErrNotEnded) {
 			t.Errorf("beside the second run: %v", err)
@@ -59,7 +59,7 @@ func TestScheduleRefusesARestartOnlyForNow(t *testing.T) {
 // The job begins near the end of that day, which would take long to simulate.
 func TestJobWaitsADayForASchedule(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		n, first := w.busySchedule(t, 3*time.Minute)
+		n, first := busySchedule(w, t, 3*time.Minute)
 		job := jobs.Job{Hub: first.Hub, Change: restartAsCopy, Matched: 1}
 		start, err := jobs.Start("j", "x", job, requestNow("j"))
 		if err == nil {

@@ -201,7 +201,7 @@ func TestWaitForStartEndsWithSuspension(t *testing.T) {
 // lineage starts the first ID as a child, which gets the other IDs. Each waits for an item, not for its child.
 var lineage = reprise.NewOrchestrator[[]history.InstanceID, int]("lineage")
 
-func (w *testCluster) startLineage(ids ...history.InstanceID) *testNode {
+func startLineage(w *testCluster, ids ...history.InstanceID) *testNode {
 	w.bind = func(r *reprise.Registry, _ string) {
 		reprise.Bind(r, lineage, func(o *reprise.Orchestration, ids []history.InstanceID) (int, error) {
 			if len(ids) > 0 {
@@ -219,7 +219,7 @@ func (w *testCluster) startLineage(ids ...history.InstanceID) *testNode {
 func TestTerminationPassesEndedChildren(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.options = oldRules.options() // a child outlives its parent, as those of the SDKs do
-		a := w.startLineage("child", "grandchild")
+		a := startLineage(w, "child", "grandchild")
 		w.untilStatus("grandchild", history.Running)
 		if err := a.Raise(t.Context(), leader.RaiseRequest{Instance: refOf("child"), Name: "item", Data: history.Payload("1")}); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ import (
 )
 
 // changeAll runs a job for all instances with a status, and returns how many it has changed.
-func (w *testCluster) changeAll(action history.Action, status history.Status) int64 {
+func changeAll(w *testCluster, action history.Action, status history.Status) int64 {
 	w.t.Helper()
 	time.Sleep(time.Second) // a job changes instances that were created before it
 	a, id := w.nodes["a"], fmt.Sprint(action, "-", status)
@@ -55,7 +55,7 @@ func TestJobsCleanUpFullDisks(t *testing.T) {
 				w.launch(w.nodes["a"], startOf("list", fmt.Sprint("l", i), collection{Want: 1}))
 			}
 			w.setFree(free, names...)
-			if ended, purged := w.changeAll(history.Terminate, history.Running), w.changeAll(history.Purge, history.Terminated); ended != 5 || purged != 5 {
+			if ended, purged := changeAll(w, history.Terminate, history.Running), changeAll(w, history.Purge, history.Terminated); ended != 5 || purged != 5 {
 				t.Errorf("with %d free bytes, %d runs were terminated and %d purged", free, ended, purged)
 			}
 		})
@@ -113,7 +113,7 @@ func fillAndPurge(t *testing.T, w *testCluster, pause time.Duration) {
 		n = fill(diskBytes / inputBytes)
 		time.Sleep(time.Minute) // the node frees what it can
 	}
-	if purged := w.changeAll(history.Purge, history.Completed); purged != int64(stored) || stored*inputBytes < diskBytes/4 {
+	if purged := changeAll(w, history.Purge, history.Completed); purged != int64(stored) || stored*inputBytes < diskBytes/4 {
 		t.Errorf("the disk took %d runs, and %d were purged", stored, purged)
 	}
 	time.Sleep(time.Minute) // likewise

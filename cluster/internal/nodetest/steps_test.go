@@ -84,13 +84,13 @@ func (w *testCluster) plainNodes() {
 	w.three()
 }
 
-func (w *testCluster) walkerWorker(name, node string) *testGoWorker {
+func walkerWorker(w *testCluster, name, node string) *testGoWorker {
 	w.t.Helper()
 	return w.goWorker(name, node, bindWalker(reprise.NewRegistry(), name, nil))
 }
 
 // startWalker starts an instance that a leads.
-func (w *testCluster) startWalker(prefix string) leader.InstanceRef {
+func startWalker(w *testCluster, prefix string) leader.InstanceRef {
 	w.t.Helper()
 	return w.launch(w.nodes["a"], startOf("walker", w.idLedBy("a", prefix), 0))
 }
@@ -111,14 +111,14 @@ func (w *testCluster) order(ctx context.Context, ref leader.InstanceRef, order w
 }
 
 // addsUpTo has a walker take a step, and checks its sum.
-func (w *testCluster) addsUpTo(ref leader.InstanceRef, order walkerOrder, want int) {
+func addsUpTo(w *testCluster, ref leader.InstanceRef, order walkerOrder, want int) {
 	w.t.Helper()
 	if got, err := w.order(w.within(time.Minute), ref, order); err != nil || got != fmt.Sprint(want) {
 		w.t.Fatalf("%s has the sum %s, want %d: %v", ref.ID, got, want, err)
 	}
 }
 
-func (w *testCluster) viewOf(ref leader.InstanceRef) (v walkerView) {
+func viewOf(w *testCluster, ref leader.InstanceRef) (v walkerView) {
 	w.t.Helper()
 	a, err := w.nodes["a"].Query(w.within(time.Minute), leader.QueryRequest{Instance: ref, Name: "state"})
 	if err == nil {
@@ -133,14 +133,14 @@ func (w *testCluster) viewOf(ref leader.InstanceRef) (v walkerView) {
 func TestStepsRunOnAGoWorker(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.plainNodes()
-		ref := w.startWalker("s")
+		ref := startWalker(w, "s")
 		time.Sleep(time.Minute) // until it is parked, and the cluster is idle
-		w.walkerWorker("w1", "b")
-		w.addsUpTo(ref, walkerOrder{Locals: 2}, 2)
-		if v := w.viewOf(ref); v != (walkerView{"w1", 2}) {
+		walkerWorker(w, "w1", "b")
+		addsUpTo(w, ref, walkerOrder{Locals: 2}, 2)
+		if v := viewOf(w, ref); v != (walkerView{"w1", 2}) {
 			t.Errorf("the query says %+v", v)
 		}
-		w.addsUpTo(ref, walkerOrder{Locals: 1, End: true}, 3)
+		addsUpTo(w, ref, walkerOrder{Locals: 1, End: true}, 3)
 		if in := w.end("c", ref); in.Status != history.Completed || string(in.Output) != "3" {
 			t.Errorf("it is %v with %s: %+v", in.Status, in.Output, in.Failure)
 		}
@@ -148,17 +148,17 @@ func TestStepsRunOnAGoWorker(t *testing.T) {
 }
 
 // beginWalkers starts some walkers with the sum 1.
-func (w *testCluster) beginWalkers(n int) (all []leader.InstanceRef) {
+func beginWalkers(w *testCluster, n int) (all []leader.InstanceRef) {
 	w.t.Helper()
 	for i := range n {
-		all = append(all, w.startWalker(fmt.Sprint("s", i, "-")))
-		w.addsUpTo(all[i], walkerOrder{Locals: 1}, 1)
+		all = append(all, startWalker(w, fmt.Sprint("s", i, "-")))
+		addsUpTo(w, all[i], walkerOrder{Locals: 1}, 1)
 	}
 	return all
 }
 
 // goOnAt has walkers with the sum 1 take a step within a time, and checks where they are then.
-func (w *testCluster) goOnAt(host string, within time.Duration, walkers []leader.InstanceRef) {
+func goOnAt(w *testCluster, host string, within time.Duration, walkers []leader.InstanceRef) {
 	w.t.Helper()
 	ctx := w.within(within)
 	for _, ref := range walkers {
@@ -167,7 +167,7 @@ func (w *testCluster) goOnAt(host string, within time.Duration, walkers []leader
 		}
 	}
 	for _, ref := range walkers {
-		if v := w.viewOf(ref); v != (walkerView{host, 2}) {
+		if v := viewOf(w, ref); v != (walkerView{host, 2}) {
 			w.t.Fatalf("%s says %+v, want the host %s", ref.ID, v, host)
 		}
 	}
@@ -187,7 +187,7 @@ func (s frozenStream) Recv() (*reprisev1.WorkFrames, error) {
 	return m, err
 }
 
-func (w *testCluster) freezableWorker(name, node string, frozen *atomic.Bool) *testGoWorker {
+func freezableWorker(w *testCluster, name, node string, frozen *atomic.Bool) *testGoWorker {
 	w.t.Helper()
 	return w.goWorker(name, node, bindWalker(reprise.NewRegistry(), name, nil), func(c *goworker.Config) {
 		connect := c.Connect
@@ -204,9 +204,9 @@ func TestStepsLeaveAWorkerWithinTwoSeconds(t *testing.T) {
 				w.plainNodes()
 				var frozen atomic.Bool
 				defer frozen.Store(false)
-				first := w.freezableWorker("w1", "b", &frozen)
-				walkers := w.beginWalkers(3)
-				w.walkerWorker("w2", "c")
+				first := freezableWorker(w, "w1", "b", &frozen)
+				walkers := beginWalkers(w, 3)
+				walkerWorker(w, "w2", "c")
 				switch fate {
 				case "killed":
 					first.moveTo(nil)
@@ -220,7 +220,7 @@ func TestStepsLeaveAWorkerWithinTwoSeconds(t *testing.T) {
 				case "node drained":
 					w.drain("a", "b")
 				}
-				w.goOnAt("w2", 2*time.Second, walkers)
+				goOnAt(w, "w2", 2*time.Second, walkers)
 			})
 		})
 	}
@@ -231,12 +231,12 @@ func TestStepsWaitUntilTheOnlyWorkerThaws(t *testing.T) {
 		w.plainNodes()
 		var frozen atomic.Bool
 		defer frozen.Store(false)
-		w.freezableWorker("w1", "b", &frozen)
-		walkers := w.beginWalkers(1)
+		freezableWorker(w, "w1", "b", &frozen)
+		walkers := beginWalkers(w, 1)
 		frozen.Store(true)
-		sent := w.startWalker("sent")
+		sent := startWalker(w, "sent")
 		time.Sleep(2 * time.Second) // until the worker counts as silent
-		parked := w.startWalker("parked")
+		parked := startWalker(w, "parked")
 		if in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: parked}); err != nil || !strings.Contains(in.Parked, "do not answer") {
 			t.Errorf("it is parked with %q, %v", in.Parked, err)
 		}
@@ -247,7 +247,7 @@ func TestStepsWaitUntilTheOnlyWorkerThaws(t *testing.T) {
 				return err == nil && in.Status == history.Running
 			})
 		}
-		w.goOnAt("w1", time.Second, walkers)
+		goOnAt(w, "w1", time.Second, walkers)
 	})
 }
 
@@ -258,17 +258,17 @@ func TestStepThatHangsOnAWorkerHoldsUpNoOthers(t *testing.T) {
 		release := sync.OnceFunc(func() { close(hang) })
 		defer release()
 		w.goWorker("w1", "b", bindWalker(reprise.NewRegistry(), "w1", hang), func(c *goworker.Config) { c.Limits[history.OrchestratorWork] = 1 })
-		walkers := w.beginWalkers(3)
+		walkers := beginWalkers(w, 3)
 		if _, err := w.order(w.within(100*time.Millisecond), walkers[0], walkerOrder{Hang: true}); err == nil {
 			t.Fatal("the step did not hang")
 		}
-		w.goOnAt("w1", 2*time.Second, walkers[1:])
+		goOnAt(w, "w1", 2*time.Second, walkers[1:])
 		time.Sleep(70 * time.Second) // until the leader gives up waiting
 		if in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: walkers[0]}); err != nil || !strings.Contains(in.Parked, "did not yield") {
 			t.Errorf("it is parked with %q, %v", in.Parked, err)
 		}
 		release()
-		w.goOnAt("w1", 2*time.Second, walkers[:1])
+		goOnAt(w, "w1", 2*time.Second, walkers[:1])
 	})
 }
 
@@ -281,19 +281,19 @@ func TestInstanceMovesBetweenNodeAndWorker(t *testing.T) {
 			}
 		}
 		w.three()
-		ref, sum := w.startWalker("s"), 0
+		ref, sum := startWalker(w, "s"), 0
 		stepsOn := func(host string) {
 			t.Helper()
 			for range 2 {
 				sum++
-				w.addsUpTo(ref, walkerOrder{Locals: 1, Ballast: strings.Repeat("x", 600<<10)}, sum)
+				addsUpTo(w, ref, walkerOrder{Locals: 1, Ballast: strings.Repeat("x", 600<<10)}, sum)
 			}
-			if v := w.viewOf(ref); v != (walkerView{host, sum}) {
+			if v := viewOf(w, ref); v != (walkerView{host, sum}) {
 				t.Fatalf("the query says %+v, want the host %s", v, host)
 			}
 		}
 		stepsOn("c")
-		g := w.walkerWorker("w1", "b")
+		g := walkerWorker(w, "w1", "b")
 		w.crash("c")
 		stepsOn("w1")
 		w.start("c", 3)

@@ -16,14 +16,14 @@ import (
 
 var suspendedRuns = history.Filter{Status: []history.Status{history.Suspended}}
 
-func (w *testCluster) suspendTree(id string) {
+func suspendTree(w *testCluster, id string) {
 	w.t.Helper()
 	if err := w.nodes["a"].Suspend(w.within(time.Minute), leader.SuspendRequest{Instance: refOf(id), Recurse: true}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *testCluster) resumeTree(id string) {
+func resumeTree(w *testCluster, id string) {
 	w.t.Helper()
 	if err := w.nodes["a"].Resume(w.within(time.Minute), leader.ResumeRequest{Instance: refOf(id)}); err != nil {
 		w.t.Fatal(err)
@@ -39,7 +39,7 @@ func TestSuspendTreeThroughCrashes(t *testing.T) {
 		root, child := w.idLedBy("b", "root"), w.idLedBy("c", "child")
 		w.network.SetLink("b", "c", peer.Fault{MinDelay: 300 * time.Millisecond, MaxDelay: 300 * time.Millisecond})
 		w.mustStart(startOf("ancestor", root, kin{Children: []kin{{ID: history.InstanceID(child)}, {ID: "free", Detached: true}}}))
-		w.suspendTree(root)
+		suspendTree(w, root)
 		w.crash("b")
 		w.network.Heal()
 		time.Sleep(time.Minute) // of simulated time, as all pauses here
@@ -47,7 +47,7 @@ func TestSuspendTreeThroughCrashes(t *testing.T) {
 
 		w.start("b", 0)
 		w.ready()
-		w.resumeTree(root)
+		resumeTree(w, root)
 		w.crash("c")
 		time.Sleep(time.Minute)
 		w.expectListed(suspendedRuns, "")
@@ -85,12 +85,12 @@ func TestSuspendTreeCoversAHeldChild(t *testing.T) {
 		w.ready()
 		w.mustStart(startOf("renewing", "root", true))
 		time.Sleep(10 * time.Second)
-		w.suspendTree("root")
+		suspendTree(w, "root")
 		time.Sleep(10 * time.Second)
 		w.expectListed(suspendedRuns, "root")
 		time.Sleep(time.Minute)
 		w.expectListed(suspendedRuns, "child root")
-		w.resumeTree("root")
+		resumeTree(w, "root")
 		time.Sleep(10 * time.Second)
 		w.expectListed(suspendedRuns, "")
 	})
@@ -106,7 +106,7 @@ func TestSuspendTreeNeedsItsLevel(t *testing.T) {
 		if err != nil || !slices.Contains(p.Consequences, "1 sub-orchestration runs on.") {
 			t.Errorf("preview: %+v, %v", p, err)
 		}
-		w.suspendTree("root")
+		suspendTree(w, "root")
 		time.Sleep(10 * time.Second)
 		w.expectListed(suspendedRuns, "root")
 
@@ -117,7 +117,7 @@ func TestSuspendTreeNeedsItsLevel(t *testing.T) {
 			level, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute))
 			return err == nil && level == newer
 		})
-		w.suspendTree("root")
+		suspendTree(w, "root")
 		time.Sleep(10 * time.Second)
 		w.expectListed(suspendedRuns, "c g root")
 	})

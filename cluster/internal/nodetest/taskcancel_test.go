@@ -28,7 +28,7 @@ func bindParcel(r *reprise.Registry) {
 	})
 }
 
-func (w *testCluster) cancelParcel(ref leader.InstanceRef) {
+func cancelParcel(w *testCluster, ref leader.InstanceRef) {
 	if err := w.nodes["b"].Cancel(w.within(time.Minute), leader.CancelRequest{Instance: ref}); err != nil {
 		w.t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestCanceledActivityThroughFaults(t *testing.T) {
 				if c.before != nil {
 					c.before(w, worker)
 				}
-				w.cancelParcel(ref)
+				cancelParcel(w, ref)
 				if pass(100 * time.Millisecond); c.after != nil {
 					c.after(w, worker)
 				}
@@ -102,7 +102,7 @@ func TestWorkerOfAnotherSDKAnswersAfterACancellation(t *testing.T) {
 		p := w.puppet("c", workers.Hello{})
 		ref := w.launch(w.nodes["a"], startOf("parcel", w.idLedBy("a", "x"), 1))
 		item := p.next()
-		w.cancelParcel(ref)
+		cancelParcel(w, ref)
 		pass(5 * time.Second)
 		p.finish(item, `"shipped"`)
 		if in := w.end("b", ref); in.Status != history.Completed || string(in.Output) != `"shipped"` {

@@ -34,7 +34,7 @@ var (
 )
 
 // withOrphans binds the ancestor under old rules. There, as with Microsoft's SDKs, children outlive their parents.
-func (w *testCluster) withOrphans() { w.bind, w.options = bindAncestor, oldRules.options() }
+func withOrphans(w *testCluster) { w.bind, w.options = bindAncestor, oldRules.options() }
 
 func bindAncestor(r *reprise.Registry, _ string) {
 	reprise.Bind(r, ancestor, func(o *reprise.Orchestration, k kin) (int, error) {
@@ -149,7 +149,7 @@ func TestTerminateTree(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				w.withOrphans()
+				withOrphans(w)
 				a := w.start("a", 1)
 				w.ready()
 				if c.before != nil {
@@ -191,7 +191,7 @@ func TestTerminateTreeOfWaitingParents(t *testing.T) {
 // The starts of children hang in a lane while their parents continue as new and are terminated.
 func TestTerminateTreeWaitsForStarts(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.withOrphans()
+		withOrphans(w)
 		w.three()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		root, child, grandchild := w.idLedBy("b", "root"), w.idLedBy("c", "child"), w.idLedBy("b", "grandchild")
@@ -209,7 +209,7 @@ func TestTerminateTreeWaitsForStarts(t *testing.T) {
 
 func TestTerminateTreesByJobThroughACrash(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.withOrphans()
+		withOrphans(w)
 		w.three()
 		for _, id := range []history.InstanceID{"1", "2", "3"} {
 			w.found("root"+string(id), kin{Children: []kin{{ID: "c" + id, Children: kids("g" + id), Ends: true}}, Next: &kin{}})
@@ -233,7 +233,7 @@ func TestTerminateTreesByJobThroughACrash(t *testing.T) {
 
 func TestPurgeTreeOfEarlierExecutions(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.withOrphans()
+		withOrphans(w)
 		a := w.start("a", 1)
 		w.ready()
 		ended := func(id history.InstanceID) []kin { return []kin{{ID: id, Ends: true}} }
@@ -256,7 +256,7 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 	for name, again := range map[string]kin{"runs": {Children: kids("new")}, "has ended": {Children: kids("new"), Ends: true}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
-				w.withOrphans()
+				withOrphans(w)
 				a := w.start("a", 1)
 				w.ready()
 				w.found("root", kin{Children: kids("old"), Next: &kin{}})
@@ -277,7 +277,7 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 func TestTerminateTreeAfterRestarts(t *testing.T) {
 	for _, restarts := range []int{1, 10} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.withOrphans()
+			withOrphans(w)
 			w.bind = func(r *reprise.Registry, node string) {
 				bindAncestor(r, node)
 				renewing := reprise.NewOrchestrator[int, int]("renewing")

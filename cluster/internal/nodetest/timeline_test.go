@@ -21,7 +21,7 @@ import (
 
 // drawnAfter lets the bubble's time pass. Then every node must show a single row that matches a pattern. Times
 // are in whole minutes, and queues are left out.
-func (w *testCluster) drawnAfter(wait time.Duration, ref leader.InstanceRef, pattern string) {
+func drawnAfter(w *testCluster, wait time.Duration, ref leader.InstanceRef, pattern string) {
 	w.t.Helper()
 	time.Sleep(wait)
 	for name, n := range w.nodes {
@@ -56,23 +56,23 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 		w.three()
 		ref, a, ctx := w.begin("b", 1), w.nodes["a"], w.within(time.Hour)
 		const first = "failed#1 1m [abc] closed, back-off#1 1m"
-		w.drawnAfter(100*time.Second, ref, "open, "+first)
+		drawnAfter(w, 100*time.Second, ref, "open, "+first)
 		w.crash("b")
-		w.drawnAfter(10*time.Second, ref, "open, "+first)
+		drawnAfter(w, 10*time.Second, ref, "open, "+first)
 		if err := a.RetryNow(ctx, leader.RetryNowRequest{Activity: leader.PendingActivity{Instance: ref, TaskID: 1}}); err != nil {
 			t.Fatal(err)
 		}
-		w.drawnAfter(10*time.Second, ref, "open, "+first+", running#2 0m [ac]")
+		drawnAfter(w, 10*time.Second, ref, "open, "+first+", running#2 0m [ac]")
 		if err := a.Suspend(ctx, leader.SuspendRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
-		w.drawnAfter(time.Minute, ref, "done, "+first+", running#2 1m [ac]")
+		drawnAfter(w, time.Minute, ref, "done, "+first+", running#2 1m [ac]")
 		if err := a.Resume(ctx, leader.ResumeRequest{Instance: ref}); err != nil {
 			t.Fatal(err)
 		}
 		w.end("c", ref)
-		w.drawnAfter(0, ref, "done, "+first+", running#2 1m [ac]")
-		w.hasLine(ref, "(task 1) completed in attempt 2")
+		drawnAfter(w, 0, ref, "done, "+first+", running#2 1m [ac]")
+		hasLine(w, ref, "(task 1) completed in attempt 2")
 	})
 }
 
@@ -107,9 +107,9 @@ func TestTimelineOfAbandonedActivity(t *testing.T) {
 						t.Fatal(err)
 					}
 					w.crash("b")
-					w.drawnAfter(10*time.Second, terminated, c.want)
+					drawnAfter(w, 10*time.Second, terminated, c.want)
 					if !c.suspend && rules == oldRules {
-						w.drawnAfter(0, canceled, c.want)
+						drawnAfter(w, 0, canceled, c.want)
 					}
 				})
 			})
@@ -141,7 +141,7 @@ func TestReplayOfAbandonedActivity(t *testing.T) {
 	})
 }
 
-func (w *testCluster) hasLine(ref leader.InstanceRef, text string) {
+func hasLine(w *testCluster, ref leader.InstanceRef, text string) {
 	w.t.Helper()
 	for name, n := range w.nodes {
 		page, err := n.HistoryLines(w.within(time.Minute), leader.LinesRequest{Instance: ref, Query: timeline.LineQuery{Match: text}})
@@ -161,9 +161,9 @@ func TestTimelineOfTokens(t *testing.T) {
 		})
 		w.three()
 		ref := w.begin("b", 1)
-		w.drawnAfter(5*time.Second, ref, "open, running#1 0m [abc]")
+		drawnAfter(w, 5*time.Second, ref, "open, running#1 0m [abc]")
 		w.crash("b")
-		w.drawnAfter(40*time.Second, ref, "open, running#1 1m [abc]")
+		drawnAfter(w, 40*time.Second, ref, "open, running#1 1m [abc]")
 		token, err := history.ParseAttemptToken(tokens.read()[0])
 		if err == nil {
 			err = w.nodes["a"].CompleteActivity(w.within(time.Minute), leader.CompleteRequest{Token: token, Failure: &history.Failure{Message: "no"}})
@@ -171,7 +171,7 @@ func TestTimelineOfTokens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.drawnAfter(0, ref, "failed, failed#1 1m [abc] no")
+		drawnAfter(w, 0, ref, "failed, failed#1 1m [abc] no")
 	})
 }
 
@@ -188,8 +188,8 @@ func TestTimelineOfLostAttempt(t *testing.T) {
 		}
 		w.three()
 		ref := w.begin("b", 1)
-		w.drawnAfter(40*time.Second, ref, "open, running#1 1m c")
+		drawnAfter(w, 40*time.Second, ref, "open, running#1 1m c")
 		w.crash("c")
-		w.drawnAfter(30*time.Second, ref, "open, failed#1 1m c the node was lost.*")
+		drawnAfter(w, 30*time.Second, ref, "open, failed#1 1m c the node was lost.*")
 	})
 }

@@ -59,7 +59,7 @@ func (w *testCluster) level() int {
 }
 
 // refused checks that a node has ended, because its program is too old.
-func (w *testCluster) refused(name string) {
+func refused(w *testCluster, name string) {
 	w.t.Helper()
 	ended := func() error {
 		w.mu.Lock()
@@ -142,7 +142,7 @@ func TestOlderProgramMeetsNewerCluster(t *testing.T) {
 		}
 		w.release(older)
 		w.start("d", 0)
-		w.refused("d")
+		refused(w, "d")
 		if d, _ := w.nodes["a"].Describe(t.Context()); len(d.Nodes) != 3 {
 			t.Errorf("the node is a member: %+v", d.Nodes)
 		}
@@ -151,7 +151,7 @@ func TestOlderProgramMeetsNewerCluster(t *testing.T) {
 		now := w.disks["c"]
 		w.disks["c"] = before
 		w.start("c", 0)
-		w.refused("c")
+		refused(w, "c")
 		w.disks["c"] = now
 		w.release(newer)
 		w.start("c", 0)

@@ -43,7 +43,7 @@ type watcher struct {
 	last int                  // the newest stage that was read from told
 }
 
-func (w *testCluster) watch(node string, ref leader.InstanceRef) *watcher {
+func watch(w *testCluster, node string, ref leader.InstanceRef) *watcher {
 	x := &watcher{node: node, told: make(chan leader.Instance, 1000)}
 	n, ctx := w.nodes[node], w.within(time.Hour)
 	go func() {
@@ -109,7 +109,7 @@ func TestWatchThroughCrashes(t *testing.T) {
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
 			t.Fatal(err)
 		}
-		watchers := []*watcher{w.watch("a", req.Instance), w.watch("b", req.Instance)}
+		watchers := []*watcher{watch(w, "a", req.Instance), watch(w, "b", req.Instance)}
 		for i := 1; i <= count; i++ {
 			switch i {
 			case 10, 45:

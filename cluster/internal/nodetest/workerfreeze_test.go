@@ -27,20 +27,20 @@ func TestFreezeWaitsForWorkers(t *testing.T) {
 		"in an activity": {func(w *testCluster, p *puppet) *puppet {
 			p.decide(p.next(), first)
 			it := p.next()
-			w.freezeMustWaitFor(activityRuns)
+			freezeMustWaitFor(w, activityRuns)
 			p.finish(it, "1")
 			p.decide(p.next(), second)
 			return p
 		}, []string{"second"}},
 		"in a step": {func(w *testCluster, p *puppet) *puppet {
 			it := p.next()
-			w.freezeMustWaitFor(stepRuns)
+			freezeMustWaitFor(w, stepRuns)
 			p.decide(it, first)
 			return p
 		}, []string{"first", "second"}},
 		"it disconnects in a step": {func(w *testCluster, p *puppet) *puppet {
 			p.next()
-			w.freezeMustWaitFor(stepRuns)
+			freezeMustWaitFor(w, stepRuns)
 			p.leave()
 			p.must(p.node.FreezeCluster(w.within(time.Minute)))
 			return w.puppet("n3", workers.Hello{})
@@ -48,9 +48,9 @@ func TestFreezeWaitsForWorkers(t *testing.T) {
 		"it disconnects and finishes its activity": {func(w *testCluster, p *puppet) *puppet {
 			p.decide(p.next(), first)
 			it := p.next()
-			w.freezeMustWaitFor(activityRuns)
+			freezeMustWaitFor(w, activityRuns)
 			p.leave()
-			w.freezeMustWaitFor(activityRuns)
+			freezeMustWaitFor(w, activityRuns)
 			p.finish(it, "1")
 			p.must(p.node.FreezeCluster(w.within(time.Minute)))
 			return w.puppet("n3", workers.Hello{})
@@ -60,7 +60,7 @@ func TestFreezeWaitsForWorkers(t *testing.T) {
 			p.decide(p.next(), first)
 			p.next()
 			other := w.puppet("n1", workers.Hello{})
-			w.freezeMustWaitFor(activityRuns)
+			freezeMustWaitFor(w, activityRuns)
 			p.leave()
 			return other
 		}, []string{"first", "second"}},
@@ -97,7 +97,7 @@ func TestFreezeWaitsForWorkers(t *testing.T) {
 }
 
 // freezeMustWaitFor begins a freeze, and checks which work delays it.
-func (w *testCluster) freezeMustWaitFor(what string) {
+func freezeMustWaitFor(w *testCluster, what string) {
 	w.t.Helper()
 	if err := w.nodes["n1"].FreezeCluster(w.within(3100 * time.Millisecond)); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), what) {
 		w.t.Fatalf("the freeze does not wait for %s: %v", what, err)

@@ -14,7 +14,7 @@ import (
 )
 
 // timedNaps starts so many runs of one activity with a timeout.
-func (w *testCluster) timedNaps(runs int, takes, timeout time.Duration) (all []leader.InstanceRef) {
+func timedNaps(w *testCluster, runs int, takes, timeout time.Duration) (all []leader.InstanceRef) {
 	in := taggedNaps{naps{1, takes}, map[string]string{"reprise.timeout": timeout.String()}}
 	for i := range runs {
 		all = append(all, w.submit(startOf("naps", fmt.Sprint("timed-", i), in)))
@@ -23,7 +23,7 @@ func (w *testCluster) timedNaps(runs int, takes, timeout time.Duration) (all []l
 }
 
 // napper starts a worker that runs only the activity "nap", so that no turn shows its threads. Another runs the turns.
-func (w *testCluster) napper(like sdk) *sdkWorker {
+func napper(w *testCluster, like sdk) *sdkWorker {
 	w.sdkWorker("n1", javaScript, onlyTurns)
 	return w.sdkWorker("n2", like, onlyNaps)
 }
@@ -45,7 +45,7 @@ func TestTimedActivitiesDoNotExpireInAWorkersQueue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 				s := w.sdkWorker("n2", c.sdk)
-				w.allComplete(c.within, w.timedNaps(c.runs, 4*time.Second, 6*time.Second)...)
+				w.allComplete(c.within, timedNaps(w, c.runs, 4*time.Second, 6*time.Second)...)
 				s.expect(t, c.runs, 0)
 			})
 		})
@@ -54,15 +54,15 @@ func TestTimedActivitiesDoNotExpireInAWorkersQueue(t *testing.T) {
 
 func TestTimedActivitiesFindMoreThreadsThanTheDefault(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		s := w.napper(sdk{agent: python.agent, threads: 32, limit: python.limit})
-		w.allComplete(22*time.Second, w.timedNaps(120, 2*time.Second, 3*time.Second)...) // six threads would need 40
+		s := napper(w, sdk{agent: python.agent, threads: 32, limit: python.limit})
+		w.allComplete(22*time.Second, timedNaps(w, 120, 2*time.Second, 3*time.Second)...) // six threads would need 40
 		s.expect(t, 120, 0)
 	})
 }
 
 func TestTimedActivitiesGetThroughABacklogOfOthers(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		s := w.napper(python)
+		s := napper(w, python)
 		w.submit(startOf("naps", w.idLedBy("n3", "backlog"), naps{300, 2 * time.Second}))
 		w.until("all threads are busy", func() bool { return s.activities() >= python.threads })
 		in := taggedNaps{naps{2, 2 * time.Second}, map[string]string{"reprise.timeout": "3s", "reprise.priority": "1"}}
@@ -72,8 +72,8 @@ func TestTimedActivitiesGetThroughABacklogOfOthers(t *testing.T) {
 
 func TestTimedActivitiesExpireInAWorkerThatHangs(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		w.napper(python)
-		all := w.timedNaps(python.threads+1, time.Hour, 2*time.Second)
+		napper(w, python)
+		all := timedNaps(w, python.threads+1, time.Hour, 2*time.Second)
 		time.Sleep(90 * time.Second) // the last one waits for a thread until the node gives the others up
 		for _, ref := range all {
 			w.endsAs(ref, history.Failed, "")

@@ -18,7 +18,7 @@ import (
 )
 
 // workCounts adds up the work that all nodes report, by "kind name state", without zeros. waited is the longest wait.
-func (w *testCluster) workCounts() (counts map[string]int, waited map[string]time.Duration) {
+func workCounts(w *testCluster) (counts map[string]int, waited map[string]time.Duration) {
 	w.t.Helper()
 	counts, waited = map[string]int{}, map[string]time.Duration{}
 	for _, n := range w.nodes {
@@ -42,7 +42,7 @@ func (w *testCluster) workCounts() (counts map[string]int, waited map[string]tim
 func (w *testCluster) wantWork(want map[string]int) {
 	w.t.Helper()
 	time.Sleep(10 * time.Second) // for new leaders, and for all that can begin
-	if got, _ := w.workCounts(); !maps.Equal(got, want) {
+	if got, _ := workCounts(w); !maps.Equal(got, want) {
 		w.t.Fatalf("the nodes report %v, want %v", got, want)
 	}
 }
@@ -122,7 +122,7 @@ func TestWorkThatWaitsIsCountedOnce(t *testing.T) {
 				}
 				w.ready()
 				w.wantWork(want)
-				_, waited := w.workCounts()
+				_, waited := workCounts(w)
 				if min(waited["unknown"], waited["nobody"], waited["absent"]) < time.Minute || waited["capped"] != 0 {
 					t.Errorf("after the restart, the oldest have waited %v", waited)
 				}
@@ -164,7 +164,7 @@ func TestSuspectsCountAsWork(t *testing.T) {
 			w.ready()
 			pass(100 * time.Millisecond)
 		}
-		if got, _ := w.workCounts(); got["activity lengthy running"]+got["activity lengthy limited"]+got["activity lengthy waiting"] != 10 {
+		if got, _ := workCounts(w); got["activity lengthy running"]+got["activity lengthy limited"]+got["activity lengthy waiting"] != 10 {
 			t.Errorf("the node reports %v", got)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 var fiveZones = map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "a", "n5": "b"}
 
 // fiveNodes starts n1 to n5.
-func (w *testCluster) fiveNodes() {
+func fiveNodes(w *testCluster) {
 	for i := range 5 {
 		w.start(fmt.Sprint("n", i+1), 5)
 	}
@@ -41,7 +41,7 @@ func votersIn(zones int) func(cluster.Description) bool {
 func TestLossOfZone(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.configure = func(c *cluster.Config) { c.Zone = fiveZones[c.Name] }
-		w.fiveNodes()
+		fiveNodes(w)
 		n3 := w.nodes["n3"]
 		if d, err := n3.Describe(t.Context()); err != nil || !votersIn(3)(d) || d.Nodes[3].Zone != "a" {
 			t.Fatalf("a new cluster is not spread: %+v, %v", d, err)
@@ -73,7 +73,7 @@ func TestLossOfZone(t *testing.T) {
 // of its activities, though no request of a client corrects it.
 func TestResultsPassADeadLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.fiveNodes()
+		fiveNodes(w)
 		req := startOf("fan", "fan", 40)
 		p, _ := w.nodes["n1"].Router.PartitionOf(req.Instance)
 		placed, _ := w.nodes["n1"].Layouts.Current().Group(p)
@@ -91,7 +91,7 @@ func TestZoneAwayForLong(t *testing.T) {
 	dose.FullOnly(t, "it runs five nodes for minutes")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.configure = func(c *cluster.Config) { c.Zone = fiveZones[c.Name] }
-		w.fiveNodes()
+		fiveNodes(w)
 		w.crash("n3")
 		time.Sleep(awayAfter)
 		if d := w.eventually(w.nodes["n1"], "three voters in two zones", votersIn(2)); d.Nodes[2].Zone != "c" {
@@ -108,7 +108,7 @@ func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 	dose.FullOnly(t, "it runs five nodes for minutes")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.configure = func(c *cluster.Config) { c.Zone = fiveZones[c.Name] }
-		w.fiveNodes()
+		fiveNodes(w)
 		w.crash("n1")
 		w.crash("n4")
 		time.Sleep(awayAfter)
@@ -126,7 +126,7 @@ func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 // A cluster without zones gets them when its nodes restart one by one.
 func TestClusterGetsZones(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.fiveNodes()
+		fiveNodes(w)
 		if _, err := w.nodes["n1"].SafeToStopZone(t.Context(), "a"); !errors.Is(err, cluster.ErrNoNode) {
 			t.Errorf("a zone that no node has: %v", err)
 		}
