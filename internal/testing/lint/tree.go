@@ -109,6 +109,7 @@ func (t *Tree) Check() []Finding {
 	found = append(found, t.checkPureCore()...)
 	found = append(found, t.checkDocs()...)
 	found = append(found, t.checkSize()...)
+	found = append(found, t.checkMethods()...)
 	found = append(found, t.checkUnfinished()...)
 	found = append(found, t.checkReasons()...)
 	sort.SliceStable(found, func(i, j int) bool {
