@@ -85,6 +85,7 @@ var (
 	AnyCaller   = Need{Where: Somewhere}
 	Reader      = Need{Role: RoleRead}
 	Worker      = Need{Role: RoleWork}
+	Answerer    = Need{Role: RoleWork, Follows: true} // a worker that reports on work which it has taken
 	Operator    = Need{Role: RoleOperate}
 	Admin       = Need{Role: RoleAdminister}
 	ReaderOfAny = Need{Role: RoleRead, Where: Somewhere}

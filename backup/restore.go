@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/storeretry"
 )
 
@@ -148,7 +149,7 @@ func (m *manifest) cutPartitions() []cluster.CutPartition {
 	for _, p := range m.Partitions {
 		to := cluster.CutPartition{ID: p.ID, Epoch: p.Epoch}
 		for _, s := range p.Slots {
-			to.Slots = append(to.Slots, cluster.SlotRange{First: history.Slot(s.First), Last: history.Slot(s.Last)})
+			to.Slots = append(to.Slots, layout.SlotRange{First: history.Slot(s.First), Last: history.Slot(s.Last)})
 		}
 		all = append(all, to)
 	}

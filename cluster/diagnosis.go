@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/idle"
@@ -46,7 +47,7 @@ type diagnosis struct {
 	unanswered func() []string
 	// askAll asks all nodes about themselves, and describe describes the cluster.
 	askAll   func(context.Context) map[peer.NodeID]*local.NodeInfo
-	describe func(context.Context) (Description, error)
+	describe func(context.Context) (api.Cluster, error)
 
 	mu        sync.Mutex // guards unsettled
 	unsettled error      // of the last try to belong to a cluster

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
@@ -77,6 +78,6 @@ func (n *Node) Scrub(ctx context.Context) error { return n.host.Scrub(ctx) }
 
 // SafeToStop returns what the cluster would lose if a node stopped now. Two nodes must not be stopped with answers
 // from the same moment. Errors: [ErrNoNode], [ErrUnavailable].
-func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
+func (n *Node) SafeToStop(ctx context.Context, node string) (api.StopCost, error) {
 	return n.rooms.Admin.SafeToStop(ctx, node)
 }

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/internal/profiles"
 	"github.com/reprise-run/reprise/internal/parse"
 )
@@ -27,14 +27,14 @@ const healthPatience = 5 * time.Second
 // its own HTTP server can add it there, at the root.
 func (n *Node) HTTPHandler() http.Handler {
 	web := n.Web()
-	reader := access.Need{Role: access.Read, Where: access.Somewhere}
-	admin := access.Need{Role: access.Administer, Where: access.Everywhere}
+	reader := api.Need{Role: api.RoleRead, Where: api.Somewhere}
+	admin := api.Need{Role: api.RoleAdminister, Where: api.Everywhere}
 	mux := http.NewServeMux()
 	web.SignIn(mux)
 	// Probes have no identity.
 	mux.HandleFunc("GET /healthz", health(func(context.Context) error { return n.Alive() }))
 	mux.HandleFunc("GET /readyz", n.serveReady)
-	mux.Handle("GET /metrics", web.Guard(access.Need{Role: access.Metrics, Where: access.Somewhere}, n.MetricsHandler()))
+	mux.Handle("GET /metrics", web.Guard(api.Need{Role: api.RoleMetrics, Where: api.Somewhere}, n.MetricsHandler()))
 	mux.Handle("GET /safe-to-stop", web.Guard(reader, http.HandlerFunc(n.serveSafeToStop)))
 	if n.cfg.Pprof {
 		mux.Handle(profiles.Path, web.Guard(admin, http.HandlerFunc(profiles.Serve)))
@@ -75,10 +75,10 @@ func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 }
 
 // stopCostOf judges the nodes that the parameters name, or else this node.
-func stopCostOf(ctx context.Context, admin *Admin, self string, query url.Values) (StopCost, error) {
+func stopCostOf(ctx context.Context, admin *Admin, self string, query url.Values) (api.StopCost, error) {
 	switch nodes, zones := query["node"], query["zone"]; {
 	case len(zones) > 1 || len(zones) > 0 && len(nodes) > 0:
-		return StopCost{}, errors.New("name either nodes or one zone")
+		return api.StopCost{}, errors.New("name either nodes or one zone")
 	case len(zones) > 0:
 		return admin.SafeToStopZone(ctx, zones[0])
 	case len(nodes) > 0:

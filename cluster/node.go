@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/activities"
 	"github.com/reprise-run/reprise/cluster/internal/admission"
@@ -452,7 +453,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	for {
 		changed := n.changed.Wait()
 		d, err := n.rooms.Admin.Describe(ctx)
-		if err == nil && !slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" }) {
+		if err == nil && !slices.ContainsFunc(d.Partitions, func(p api.Partition) bool { return p.Leader == "" }) {
 			return nil
 		}
 		select {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -38,12 +39,12 @@ func (c *nodeConsole) open(node *cluster.Node) (_ http.Handler, err error) {
 // visitorOf returns the visitor whom [access.Web.Visit] has admitted.
 func visitorOf(ctx context.Context, hub history.TaskHub) console.Visitor {
 	caller := access.CallerOf(ctx)
-	has := func(role access.Role) bool { return caller.Check(access.Need{Role: role}, string(hub)) == nil }
-	v := console.Visitor{Name: caller.Name, MayOperate: has(access.Operate), MayAdminister: has(access.Administer)}
-	v.MayReadAll = caller.Check(access.Need{Role: access.Read, Where: access.Everywhere}, "") == nil
-	if !has(access.Read) {
+	has := func(role api.Role) bool { return caller.Check(api.Need{Role: role}, string(hub)) == nil }
+	v := console.Visitor{Name: caller.Name, MayOperate: has(api.RoleOperate), MayAdminister: has(api.RoleAdminister)}
+	v.MayReadAll = caller.Check(api.Need{Role: api.RoleRead, Where: api.Everywhere}, "") == nil
+	if !has(api.RoleRead) {
 		for name, role := range caller.Roles {
-			if other := history.TaskHub(name); role&access.Read != 0 && (v.Home == "" || other < v.Home) {
+			if other := history.TaskHub(name); role&api.RoleRead != 0 && (v.Home == "" || other < v.Home) {
 				v.Home = other
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Record is a line of the audit log. Programs read it, so names never change.
@@ -20,7 +22,7 @@ type Record struct {
 	Address  string    `json:"address"`
 	Call     string    `json:"call"`
 	TaskHub  string    `json:"taskHub,omitempty"`
-	Subject
+	api.Subject
 	Result  string  `json:"result"` // "ok", the reason, or "began" for a call that takes long
 	Seconds float64 `json:"seconds"`
 	// More is how many other calls were refused without a record, since the last one: of unknown

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // records reads an audit log.
@@ -40,8 +42,8 @@ func TestRecordForm(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)
-	a.add(Record{Time: at, Caller: "alice", Address: "10.0.0.1:5", Call: "/S/StartInstance", TaskHub: "orders", Subject: Subject{Instance: "order-42"}, Result: "ok", Seconds: 0.25})
-	a.add(Record{Time: at, Address: "10.0.0.1:5", Call: "/S/RemoveNode", Subject: Subject{Node: strings.Repeat("x", 1000)}, Result: "unauthenticated", More: 7})
+	a.add(Record{Time: at, Caller: "alice", Address: "10.0.0.1:5", Call: "/S/StartInstance", TaskHub: "orders", Subject: api.Subject{Instance: "order-42"}, Result: "ok", Seconds: 0.25})
+	a.add(Record{Time: at, Address: "10.0.0.1:5", Call: "/S/RemoveNode", Subject: api.Subject{Node: strings.Repeat("x", 1000)}, Result: "unauthenticated", More: 7})
 	if err := a.close(); err != nil {
 		t.Fatal(err)
 	}
@@ -128,11 +130,11 @@ func TestDeniedCallsKeepRecords(t *testing.T) {
 		c.audit.limit = 10_000
 		c.audit.add(Record{Caller: "bob", Call: "evidence"})
 		for range 2000 {
-			_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Method: "Start", Needs: Need{Role: Operate}, TaskHub: "orders"})
+			_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Method: "Start", Needs: api.Need{Role: api.RoleOperate}, TaskHub: "orders"})
 			if err == nil {
 				t.Fatal("allowed")
 			}
-			a.End("denied", Subject{Instance: strings.Repeat("<", maxAuditText)})
+			a.End("denied", api.Subject{Instance: strings.Repeat("<", maxAuditText)})
 		}
 		files, err := filepath.Glob(log + "*")
 		if err != nil {

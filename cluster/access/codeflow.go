@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // originOf returns the scheme and host in the browser that has posted a form. A proxy may have changed both.
@@ -54,8 +56,8 @@ func (w Web) finishFlow(out http.ResponseWriter, r *http.Request) {
 	}
 	tokens, err := i.console.Finish(r.Context(), f.Flow, r.URL.Query())
 	if err != nil {
-		failed := Admission{control: w.Control, call: w.call(r, Need{}), began: time.Now(), refusal: errors.Join(ErrUnauthenticated, err)}
-		failed.End("unauthenticated", Subject{})
+		failed := Admission{control: w.Control, call: w.call(r, api.Need{}), began: time.Now(), refusal: errors.Join(ErrUnauthenticated, err)}
+		failed.End("unauthenticated", api.Subject{})
 	} else {
 		f.forget(out, r)
 		err = w.openSession(out, r, tokens, isHTTPS(f.Redirect))

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Clients that stay silent cannot keep others out, and calls of known callers go on.
@@ -20,7 +22,7 @@ func TestSilentConnections(t *testing.T) {
 	web := Web{Control: c, Local: true}
 	web.SignIn(mux)
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
-	mux.Handle("GET /slow", web.Guard(Need{Role: Read, Where: Somewhere}, http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /slow", web.Guard(api.Need{Role: api.RoleRead, Where: api.Somewhere}, http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(out).Flush() // the client is there
 		<-r.Context().Done()
 	})))

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/certs"
 )
 
@@ -114,7 +115,7 @@ func (c *Control) Sees(ctx context.Context, hub string) bool {
 		return true
 	}
 	roles := cmp.Or(a.rechecked.Load(), a.Caller).Roles
-	return (roles[hub]|roles[everyHub])&(Read|Metrics) != 0
+	return (roles[hub]|roles[everyHub])&(api.RoleRead|api.RoleMetrics) != 0
 }
 
 // RefuseCertificates refuses all calls with a certificate for which revoked returns an error. Call it before the
@@ -208,13 +209,13 @@ func almighty(name string) *Caller { return &Caller{Name: name, Roles: allRoles}
 var anonymousCaller = almighty(anonymous)
 
 // allRoles is shared, and never changes.
-var allRoles = map[string]Role{everyHub: Administer}
+var allRoles = map[string]api.Role{everyHub: api.RoleAdminister}
 
 // Call is a call that somebody makes.
 type Call struct {
 	Credentials
 	Method  string // such as "/TaskHubSidecarService/StartInstance" or "GET /metrics"
-	Needs   Need
+	Needs   api.Need
 	TaskHub string // for the scope [InHub]
 	// Long is set for calls that can take long. They end when their caller loses the right. If such a
 	// call is recorded, its first record comes when it begins, in case the node stops meanwhile.
@@ -223,7 +224,7 @@ type Call struct {
 	// [Admission.End] does not call it.
 	Cancel context.CancelCauseFunc
 	// About is what the call is about, as far as that is known when it begins.
-	About Subject
+	About api.Subject
 }
 
 // Admission is a call that was admitted or refused.
@@ -247,7 +248,7 @@ type Admission struct {
 // is for the call. It also ends when the caller of a long call loses the right; its cause is then
 // [ErrRevoked]. End must be called in any case.
 func (c *Control) Admit(ctx context.Context, call Call) (context.Context, *Admission, error) {
-	if c == nil || call.Needs.Where == Public {
+	if c == nil || call.Needs.Where == api.Public {
 		return ctx, nil, nil
 	}
 	var err error
@@ -292,7 +293,7 @@ func (c *Control) Knows(cr Credentials) bool {
 	if c == nil {
 		return true
 	}
-	if _, err := c.check(Call{Credentials: cr, Needs: Need{Where: Somewhere}}); err != nil || strings.HasPrefix(cr.Token, visitPrefix) {
+	if _, err := c.check(Call{Credentials: cr, Needs: api.Need{Where: api.Somewhere}}); err != nil || strings.HasPrefix(cr.Token, visitPrefix) {
 		return false
 	}
 	c.connections.know(cr.Address)
@@ -311,7 +312,7 @@ func CallerOf(ctx context.Context) *Caller {
 }
 
 // May reports whether the caller of an admitted call has what another call would need. Without access control, it has.
-func May(ctx context.Context, need Need, hub string) bool {
+func May(ctx context.Context, need api.Need, hub string) bool {
 	a, controlled := ctx.Value(admissionKey{}).(*Admission)
 	return !controlled || a.Caller.Check(need, hub) == nil
 }
@@ -326,7 +327,7 @@ func (c *Control) check(call Call) (*Caller, error) {
 
 // End ends a call and records it, if it changes something or was refused. The result is "ok" or the
 // reason of the failure.
-func (a *Admission) End(result string, about Subject) {
+func (a *Admission) End(result string, about api.Subject) {
 	if a == nil {
 		return
 	}
@@ -366,14 +367,14 @@ func (a *Admission) End(result string, about Subject) {
 }
 
 // records reports whether an admitted call goes into the audit log.
-func (c *Control) records(need Need) bool { return c.audit != nil && isRecorded(need) }
+func (c *Control) records(need api.Need) bool { return c.audit != nil && isRecorded(need) }
 
 // Recorded reports whether [Admission.End] may write a record. If not, it does not look at its arguments.
 func (a *Admission) Recorded() bool {
 	return a != nil && (a.refusal != nil || a.control.records(a.call.Needs))
 }
 
-func (a *Admission) record(result string, about Subject) Record {
+func (a *Admission) record(result string, about api.Subject) Record {
 	r := Record{
 		Time: a.began, Address: a.call.Address, Call: a.call.Method, TaskHub: a.call.TaskHub, Subject: about,
 		Result: result, Seconds: time.Since(a.began).Seconds(),

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // file writes an access file with the roles of alice, who has the token.
@@ -104,7 +106,7 @@ func TestIdentities(t *testing.T) {
 		if c.Knows(Credentials{Token: visitPrefix + "ended", Local: true}) {
 			t.Errorf("%s: knows a visit that has ended", name)
 		}
-		if who, err := c.identify(Credentials{Token: c.OwnToken()}); err != nil || who.Check(Need{Role: Administer, Where: Everywhere}, "") != nil {
+		if who, err := c.identify(Credentials{Token: c.OwnToken()}); err != nil || who.Check(api.Need{Role: api.RoleAdminister, Where: api.Everywhere}, "") != nil {
 			t.Errorf("%s: its own token: %+v, %v", name, who, err)
 		}
 		if other := controls["file"]; c != other {
@@ -125,7 +127,7 @@ func TestChangedFile(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go c.Run(ctx)
-		call := Call{Credentials: Credentials{Token: token}, Needs: Need{Role: Read}, TaskHub: "orders", Long: true}
+		call := Call{Credentials: Credentials{Token: token}, Needs: api.Need{Role: api.RoleRead}, TaskHub: "orders", Long: true}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -134,13 +136,13 @@ func TestChangedFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer admission.End("ok", Subject{})
+		defer admission.End("ok", api.Subject{})
 		admitted := func(what string, want error) {
 			t.Helper()
 			time.Sleep(4 * readPause) // until a change of the file counts
 			synctest.Wait()
 			_, a, err := c.Admit(ctx, call)
-			a.End("", Subject{})
+			a.End("", api.Subject{})
 			if !errors.Is(err, want) || !errors.Is(context.Cause(watch), want) {
 				t.Errorf("%s: a call %v, the watch %v; want %v", what, err, context.Cause(watch), want)
 			}
@@ -180,8 +182,8 @@ func TestWrongTokens(t *testing.T) {
 		c := open(t, Config{File: filepath.Join(dir, "access.yaml"), Audit: filepath.Join(dir, "audit.log")})
 		try := func(token string) (time.Duration, error) {
 			began := time.Now()
-			_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: Need{Role: Read}, TaskHub: "orders"})
-			a.End("unauthenticated", Subject{})
+			_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: api.Need{Role: api.RoleRead}, TaskHub: "orders"})
+			a.End("unauthenticated", api.Subject{})
 			return time.Since(began), err
 		}
 		var slow, fast atomic.Int64
@@ -224,14 +226,14 @@ func BenchmarkAdmit(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	call := Call{Credentials: Credentials{Token: token, Address: "10.0.0.1:1234"}, Method: "/TaskHubSidecarService/StartInstance", Needs: Need{Role: Operate}, TaskHub: "orders"}
+	call := Call{Credentials: Credentials{Token: token, Address: "10.0.0.1:1234"}, Method: "/TaskHubSidecarService/StartInstance", Needs: api.Need{Role: api.RoleOperate}, TaskHub: "orders"}
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			_, a, err := c.Admit(b.Context(), call)
 			if err != nil {
 				b.Error(err)
 			}
-			a.End("ok", Subject{Instance: "order-42"})
+			a.End("ok", api.Subject{Instance: "order-42"})
 		}
 	})
 }

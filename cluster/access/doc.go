@@ -6,9 +6,9 @@
 //	control, err := access.Open(access.Config{File: "access.yaml", Node: "n1"})
 //	ctx, admission, err := control.Admit(ctx, access.Call{
 //		Credentials: access.Credentials{Token: token}, Method: "StartInstance",
-//		Needs: access.Need{Role: access.Operate}, TaskHub: "orders",
+//		Needs: api.Operator, TaskHub: "orders",
 //	})
-//	defer func() { admission.End(result, access.Subject{Instance: "order-42"}) }()
+//	defer func() { admission.End(result, api.Subject{Instance: "order-42"}) }()
 //
 // The access file gives callers roles by task hub. It knows them by a token, a certificate, or the claims
 // in a JWT of an OpenID Connect provider.

@@ -62,7 +62,7 @@ func parseLifetime(text string) (time.Duration, error) {
 
 // addCaller reads a caller.
 func (r *rules) addCaller(n *yaml.Node) error {
-	c := &Caller{Roles: map[string]Role{}}
+	c := &Caller{Roles: map[string]api.Role{}}
 	err := keys(n, map[string]func(*yaml.Node) error{
 		"name":        func(n *yaml.Node) error { return r.name(c, n) },
 		"certificate": func(n *yaml.Node) error { return each(n, func(n *yaml.Node) error { return r.addCertificate(c, n) }) },
@@ -159,10 +159,10 @@ func (c *Caller) addRoles(n *yaml.Node) error {
 		}
 		return eachWord(value, func(name string) error {
 			role, err := api.ParseRole(strings.ToLower(name))
-			if role == Backup && key.Value != everyHub {
+			if role == api.RoleBackup && key.Value != everyHub {
 				err = errors.New(`a backup has all task hubs, so the role backup is only for all of them: {"*": backup}`)
 			}
-			if role == Metrics && key.Value != everyHub {
+			if role == api.RoleMetrics && key.Value != everyHub {
 				err = errors.New(`the role metrics is only for all task hubs: {"*": metrics}; for one task hub, use read`)
 			}
 			c.Roles[key.Value] |= role

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 func TestRoles(t *testing.T) {
@@ -13,9 +15,9 @@ func TestRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	everything := []Need{
-		{}, {Where: Somewhere}, {Role: Read}, {Role: Work}, {Role: Operate}, {Role: Administer},
-		{Role: Read, Where: Somewhere}, {Role: Work, Where: Somewhere}, {Role: Read, Where: Everywhere}, {Role: Administer, Where: Everywhere},
+	everything := []api.Need{
+		{}, {Where: api.Somewhere}, {Role: api.RoleRead}, {Role: api.RoleWork}, {Role: api.RoleOperate}, {Role: api.RoleAdminister},
+		{Role: api.RoleRead, Where: api.Somewhere}, {Role: api.RoleWork, Where: api.Somewhere}, {Role: api.RoleRead, Where: api.Everywhere}, {Role: api.RoleAdminister, Where: api.Everywhere},
 	}
 	names := strings.Fields("- identity read work operate administer read-somewhere work-somewhere read-everywhere administer-everywhere")
 	// What each caller may do in the task hubs orders and bills.
@@ -51,7 +53,7 @@ func TestRoles(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("not in the file: %v", want)
 	}
-	err = callers[1].Check(Need{Role: Operate}, "orders")
+	err = callers[1].Check(api.Need{Role: api.RoleOperate}, "orders")
 	if text := `permission denied: shop needs the role operate in task hub "orders"; the access file of the node can grant it`; fmt.Sprint(err) != text {
 		t.Errorf("%v", err)
 	}

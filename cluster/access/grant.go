@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/oidc"
 	"github.com/reprise-run/reprise/internal/yamlfile"
 )
@@ -20,7 +21,7 @@ type grant struct {
 }
 
 func (i *issuer) addGrant(n *yaml.Node) error {
-	g := grant{claims: map[string][]string{}, to: &Caller{Roles: map[string]Role{}}}
+	g := grant{claims: map[string][]string{}, to: &Caller{Roles: map[string]api.Role{}}}
 	err := keys(n, map[string]func(*yaml.Node) error{
 		"roles": g.to.addRoles,
 		"claims": func(n *yaml.Node) error {

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/oidc"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
@@ -67,8 +68,8 @@ func TestOnlyItsSettingAdmitsSomebodyNew(t *testing.T) {
 			c := open(t, cfg)
 			hold(t, c, idp.Token(claims{"scope": "a", "aud": "console"}), nil)
 			for _, row := range rows {
-				_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: row.token}, Needs: Need{Where: Somewhere}})
-				if a.End("", Subject{}); (err == nil) != (row.needs == setting) || errors.Is(err, ErrIssuerDown) {
+				_, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: row.token}, Needs: api.Need{Where: api.Somewhere}})
+				if a.End("", api.Subject{}); (err == nil) != (row.needs == setting) || errors.Is(err, ErrIssuerDown) {
 					t.Errorf("%s, with %q: %v", row.name, setting, err)
 				}
 			}

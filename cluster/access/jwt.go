@@ -9,6 +9,7 @@ import (
 	"sync"
 	"unicode"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/oidc"
 )
@@ -58,7 +59,7 @@ func (r *rules) callerOfJWT(token string, d digest) (*Caller, error) {
 		}
 	}
 	name := claims.First(i.nameClaim, "email", "preferred_username", "sub")
-	c := &Caller{Name: asName(i.name + ":" + name), Roles: map[string]Role{}, id: asName(claims.First("sub")), proof: proof}
+	c := &Caller{Name: asName(i.name + ":" + name), Roles: map[string]api.Role{}, id: asName(claims.First("sub")), proof: proof}
 	for _, g := range i.grants {
 		if i.matches(g, claims) {
 			for hub, role := range g.to.Roles {

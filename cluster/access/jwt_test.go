@@ -19,6 +19,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/oidc"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
@@ -62,8 +63,8 @@ func running(t *testing.T, cfg Config) *Control {
 // hold begins a long call, whose refusal must be the wanted one.
 func hold(t *testing.T, c *Control, token string, want error) context.Context {
 	t.Helper()
-	ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: Need{Role: Work}, TaskHub: "orders", Long: true})
-	t.Cleanup(func() { a.End("ok", Subject{}) })
+	ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: api.Need{Role: api.RoleWork}, TaskHub: "orders", Long: true})
+	t.Cleanup(func() { a.End("ok", api.Subject{}) })
 	if !errors.Is(err, want) {
 		t.Errorf("the call got %v, want %v", err, want)
 	}
@@ -86,8 +87,8 @@ func TestClaimsGiveRoles(t *testing.T) {
 	withIssuer(t, func(t *testing.T, idp *oidctest.Issuer, cfg Config) {
 		c, audit := open(t, cfg), claims{"roles": []string{"audit"}}
 		who := func(token string) string {
-			ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: Need{Where: Somewhere}})
-			defer a.End(wordFor(err), Subject{})
+			ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: api.Need{Where: api.Somewhere}})
+			defer a.End(wordFor(err), api.Subject{})
 			if errors.Is(err, ErrUnauthenticated) {
 				return err.Error()
 			}
@@ -282,9 +283,9 @@ func TestIsolationAndMetrics(t *testing.T) {
 		c := open(t, Config{File: path})
 		write(t, path, read(path).text+"isolate-task-hubs: no\n")
 		shared := open(t, Config{File: path})
-		ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: Need{Where: Somewhere}})
-		a.End("", Subject{})
-		got := fmt.Sprint(CallerOf(ctx).Check(Need{Role: Metrics, Where: Somewhere}, "") == nil, c.Sees(ctx, "orders"), c.Sees(ctx, "bills"), c.Sees(ctx, "*"))
+		ctx, a, err := c.Admit(t.Context(), Call{Credentials: Credentials{Token: token}, Needs: api.Need{Where: api.Somewhere}})
+		a.End("", api.Subject{})
+		got := fmt.Sprint(CallerOf(ctx).Check(api.Need{Role: api.RoleMetrics, Where: api.Somewhere}, "") == nil, c.Sees(ctx, "orders"), c.Sees(ctx, "bills"), c.Sees(ctx, "*"))
 		if got != want || err != nil || !shared.Sees(ctx, "*") {
 			t.Errorf("%s: %s, %v; want %s", roles, got, err, want)
 		}
@@ -299,7 +300,7 @@ func TestRefusedCertificateEndsItsCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer a.End("", Subject{})
+	defer a.End("", api.Subject{})
 	refusal = errors.New("revoked")
 	c.Recheck()
 	wantCause(t, ctx, refusal)

@@ -24,7 +24,7 @@ var (
 )
 
 // isRecorded reports whether the audit log gets a call with this need.
-func isRecorded(n Need) bool { return n.Role&^(Read|Metrics) != 0 && !n.Follows }
+func isRecorded(n api.Need) bool { return n.Role&^(api.RoleRead|api.RoleMetrics) != 0 && !n.Follows }
 
 // everyHub is the name in the access file for all task hubs and the cluster itself.
 const everyHub = "*"
@@ -38,7 +38,7 @@ type Caller struct {
 	// Tokens says how many tokens stand for the caller.
 	Tokens int
 	// Roles has the roles by task hub. "*" is every hub and the cluster itself.
-	Roles map[string]Role
+	Roles map[string]api.Role
 	// Expires is when the first of its tokens in the access file expires. Zero: none does.
 	Expires time.Time
 	// Warnings say why a grant of [ReadFile] can hardly match.
@@ -50,32 +50,32 @@ type Caller struct {
 }
 
 // Check returns [ErrDenied] if the caller lacks what a call needs. The task hub matters only for the
-// scope [InHub].
-func (c *Caller) Check(need Need, hub string) error {
-	has := func(r Role) bool {
-		if r |= c.Roles[everyHub]; r&Administer == Administer {
-			r |= Backup
+// scope [api.InHub].
+func (c *Caller) Check(need api.Need, hub string) error {
+	has := func(r api.Role) bool {
+		if r |= c.Roles[everyHub]; r&api.RoleAdminister == api.RoleAdminister {
+			r |= api.RoleBackup
 		}
-		if r&Read != 0 {
-			r |= Metrics
+		if r&api.RoleRead != 0 {
+			r |= api.RoleMetrics
 		}
 		return r&need.Role == need.Role
 	}
 	where := "for all task hubs (\"*\")"
 	switch need.Where {
-	case Public:
+	case api.Public:
 		return nil
-	case InHub:
+	case api.InHub:
 		if has(c.Roles[hub]) {
 			return nil
 		}
 		where = fmt.Sprintf("in task hub %q", hub)
-	case Somewhere:
+	case api.Somewhere:
 		if has(0) || slices.ContainsFunc(slices.Collect(maps.Values(c.Roles)), has) {
 			return nil
 		}
 		where = "in a task hub"
-	case Everywhere:
+	case api.Everywhere:
 		if has(0) {
 			return nil
 		}

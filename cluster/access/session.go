@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/oidc"
 	"github.com/reprise-run/reprise/internal/streamhttp"
 )
@@ -29,14 +30,14 @@ type session struct {
 
 // openSession signs the owner of a token in.
 func (w Web) openSession(out http.ResponseWriter, r *http.Request, tokens oidc.Tokens, secure bool) error {
-	call := w.call(r, Need{Where: Somewhere})
+	call := w.call(r, api.Need{Where: api.Somewhere})
 	call.Token, call.Long = tokens.ID, false
 	_, admission, err := w.Control.Admit(r.Context(), call)
 	if err != nil {
-		admission.End(wordFor(err), Subject{})
+		admission.End(wordFor(err), api.Subject{})
 		return err
 	}
-	admission.End("ok", Subject{})
+	admission.End("ok", api.Subject{})
 	if err := w.Control.setSession(out, r, session{ID: newSessionID(), Tokens: tokens, Began: time.Now(), Secure: secure || overHTTPS(r)}); err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (w Web) openSession(out http.ResponseWriter, r *http.Request, tokens oidc.T
 
 // browserCall is [Web.call] for pages, where cookies count. It keeps them up to date. The session is zero if
 // none counts.
-func (w Web) browserCall(out http.ResponseWriter, r *http.Request, need Need) (Call, session) {
+func (w Web) browserCall(out http.ResponseWriter, r *http.Request, need api.Need) (Call, session) {
 	call, c := w.call(r, need), w.Control
 	if call.Token != "" {
 		return call, session{}
@@ -134,8 +135,8 @@ func (w Web) closeSession(out http.ResponseWriter, r *http.Request) (left error)
 // recordSession records a sign-in or sign-out. These need no role, so they have the limit of denied calls.
 func (w Web) recordSession(r *http.Request, caller *Caller) {
 	if more, ok := caller.denied.next(maxDenied); ok {
-		a := Admission{Caller: caller, call: w.call(r, Need{}), began: time.Now()}
-		record := a.record("ok", Subject{})
+		a := Admission{Caller: caller, call: w.call(r, api.Need{}), began: time.Now()}
+		record := a.record("ok", api.Subject{})
 		record.More = more
 		w.Control.audit.add(record)
 	}

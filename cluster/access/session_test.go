@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
@@ -23,7 +24,7 @@ func pagesOf(c *Control) http.Handler {
 	mux.Handle("/read", web.Visit(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		token, _ := VisitToken(r.Context()) // without one, nobody is greeted
 		ctx, a, _ := c.Admit(r.Context(), Call{Credentials: Credentials{Token: token}})
-		defer a.End("", Subject{})
+		defer a.End("", api.Subject{})
 		if r.URL.Query().Has("live") {
 			<-ctx.Done()
 		}

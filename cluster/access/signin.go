@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/oidc"
 )
 
@@ -90,7 +91,7 @@ func (w Web) SignIn(mux *http.ServeMux) {
 			return
 		}
 		page := signIn{To: r.FormValue("to")}
-		call, _ := w.browserCall(out, r, Need{})
+		call, _ := w.browserCall(out, r, api.Need{})
 		caller, err := w.Control.learnCaller(r.Context(), call.Credentials)
 		switch {
 		case err == nil:

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // visitPrefix begins the token of a visit, and no other token.
@@ -19,7 +21,7 @@ type visitKey struct{}
 // The handler shows [VisitToken] with each call. The node then checks and records the call as if the
 // visitor had made it. A link from another site reaches the handler, with "cross-site" in the header Sec-Fetch-Site.
 func (w Web) Visit(next http.Handler) http.Handler {
-	need := Need{Role: Read, Where: Somewhere}
+	need := api.Need{Role: api.RoleRead, Where: api.Somewhere}
 	guarded := w.guard(need, true, http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		token := visitPrefix + rand.Text()
 		w.Control.visits.Store(digestOf(token), r.Context().Value(admissionKey{}).(*Admission).call.Credentials)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/certs"
 )
 
@@ -21,7 +22,7 @@ func TestVisitNeverActsAsTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	call := Call{Needs: Need{Role: Operate}, Credentials: Credentials{Local: true, Certificate: &x509.Certificate{URIs: []*url.URL{node}}}}
+	call := Call{Needs: api.Need{Role: api.RoleOperate}, Credentials: Credentials{Local: true, Certificate: &x509.Certificate{URIs: []*url.URL{node}}}}
 	caller := ""
 	pages := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if call.Token, err = VisitToken(r.Context()); err != nil {
@@ -31,7 +32,7 @@ func TestVisitNeverActsAsTheNode(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		admission.End("ok", Subject{})
+		admission.End("ok", api.Subject{})
 		caller = CallerOf(ctx).Name
 	})
 	Web{Control: c, Local: true}.Visit(pages).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // Web guards the handlers of an HTTP port:
 //
 //	web := access.Web{Control: control}
-//	mux.Handle("GET /instances", web.Guard(access.Need{Role: access.Read, Where: access.Somewhere}, list))
+//	mux.Handle("GET /instances", web.Guard(api.ReaderOfAny, list))
 //	web.SignIn(mux)
 //
 // The handler finds out with [CallerOf] who calls it. If its answer depends on a task hub, it must
@@ -31,10 +33,10 @@ var sameOrigin = http.NewCrossOriginProtection()
 // Guard lets only callers through who have what the handler needs. The context of a request also ends
 // when its caller loses the right. Requests that need more than [Read] are recorded. A session does not count for
 // a link from another site.
-func (w Web) Guard(need Need, next http.Handler) http.Handler { return w.guard(need, false, next) }
+func (w Web) Guard(need api.Need, next http.Handler) http.Handler { return w.guard(need, false, next) }
 
 // guard lets a session count for links from other sites if takesLinks is set. The handler knows them by Sec-Fetch-Site.
-func (w Web) guard(need Need, takesLinks bool, next http.Handler) http.Handler {
+func (w Web) guard(need api.Need, takesLinks bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if err := sameOrigin.Check(r); err != nil {
 			http.Error(out, err.Error(), http.StatusForbidden)
@@ -53,13 +55,13 @@ func (w Web) guard(need Need, takesLinks bool, next http.Handler) http.Handler {
 		ctx, admission, err := w.Control.Admit(r.Context(), call)
 		if err != nil {
 			refuse(out, r, err)
-			admission.End(wordFor(err), Subject{})
+			admission.End(wordFor(err), api.Subject{})
 			return
 		}
 		ctx, stop := session.untilRefresh(ctx, r)
 		defer stop()
 		answer := &answer{ResponseWriter: out}
-		defer func() { admission.End(answer.result(), Subject{}) }()
+		defer func() { admission.End(answer.result(), api.Subject{}) }()
 		next.ServeHTTP(answer, r.WithContext(ctx))
 	})
 }
@@ -79,7 +81,7 @@ func wantsPage(r *http.Request) bool {
 }
 
 // call describes a request, without its cookies.
-func (w Web) call(r *http.Request, need Need) Call {
+func (w Web) call(r *http.Request, need api.Need) Call {
 	local := w.Local
 	if at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && !at.IP.IsLoopback() {
 		local = false // the handler is in a server of the program, which other machines reach

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/api"
 )
 
 // site serves pages that need different roles.
@@ -26,9 +28,9 @@ func site(t *testing.T) (handler http.Handler, token, audit string) {
 	greet := http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(out, "hello %s", CallerOf(r.Context()).Name)
 	})
-	mux.Handle("/read", web.Guard(Need{Role: Read, Where: Somewhere}, greet))
-	mux.Handle("/change", web.Guard(Need{Role: Operate, Where: Somewhere}, greet))
-	mux.Handle("/admin", web.Guard(Need{Role: Administer, Where: Everywhere}, greet))
+	mux.Handle("/read", web.Guard(api.Need{Role: api.RoleRead, Where: api.Somewhere}, greet))
+	mux.Handle("/change", web.Guard(api.Need{Role: api.RoleOperate, Where: api.Somewhere}, greet))
+	mux.Handle("/admin", web.Guard(api.Need{Role: api.RoleAdminister, Where: api.Everywhere}, greet))
 	return mux, token, audit
 }
 
@@ -142,7 +144,7 @@ func TestSignIn(t *testing.T) {
 // A program can add the pages to its own server, which other machines reach.
 func TestGuardOnAnOpenServer(t *testing.T) {
 	web := Web{Control: open(t, Config{}), Local: true}
-	h := web.Guard(Need{Role: Administer, Where: Everywhere}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	h := web.Guard(api.Need{Role: api.RoleAdminister, Where: api.Everywhere}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for ip, want := range map[string]int{"127.0.0.1": 200, "::1": 200, "10.0.0.7": 401} {
 		r := httptest.NewRequest("GET", "/debug/pprof/heap", nil)
 		at := &net.TCPAddr{IP: net.ParseIP(ip), Port: 8080}

@@ -19,7 +19,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -34,7 +33,7 @@ type call struct {
 	path    map[string]string // the variables of the route
 	query   *query
 	ref     leader.InstanceRef // without an ID if the path has none
-	about   access.Subject     // for the audit log
+	about   api.Subject        // for the audit log
 
 	// These are set when the caller is admitted.
 	body         []byte

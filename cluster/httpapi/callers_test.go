@@ -5,8 +5,8 @@ package httpapi_test
 import (
 	"strings"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -54,7 +54,7 @@ func testUnnamedSignal(a api) {
 	a.want(`POST /entities/note/k?taskHub=unnamed "a"`, 202, "")
 	a.want(`POST /entities/note/k?taskHub=unnamed&op=write "b"`, 202, "")
 	a.poll("GET /entities/note/k?taskHub=unnamed", 200, `"b"`)
-	e := must(a.node.Runs().FailedSignals(a.t.Context(), cluster.FailedSignalsQuery{Hub: "unnamed"}))
+	e := must(a.node.Runs().FailedSignals(a.t.Context(), manage.FailedSignalsQuery{Hub: "unnamed"}))
 	if len(e.Signals) != 1 || e.Signals[0].Operation != "" || !strings.Contains(e.Signals[0].Failure.Message, "no such operation") {
 		a.t.Errorf("the failed signals are %+v", e.Signals)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -24,7 +25,7 @@ type codeSource interface {
 	MayBind(work history.Work) bool
 	BoundSpellings(work history.Work) []string
 	KnownWorkers(hub history.TaskHub) []history.Worker
-	CountInstances(ctx context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error)
+	CountInstances(ctx context.Context, q cluster.CountQuery) (api.InstanceCounts, error)
 }
 
 // nodeCode is the codeSource of a node.

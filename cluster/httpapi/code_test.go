@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 )
@@ -35,8 +36,8 @@ func (w oneWorker) KnownWorkers(history.TaskHub) []history.Worker {
 	return []history.Worker{w.Worker}
 }
 
-func (w oneWorker) CountInstances(context.Context, cluster.CountQuery) (cluster.InstanceCounts, error) {
-	return cluster.InstanceCounts{Groups: map[string]int64{"": w.ran}}, nil
+func (w oneWorker) CountInstances(context.Context, cluster.CountQuery) (api.InstanceCounts, error) {
+	return api.InstanceCounts{Groups: map[string]int64{"": w.ran}}, nil
 }
 
 func TestStartsForWorkers(t *testing.T) {
@@ -77,7 +78,7 @@ func (c someCode) BoundSpellings(w history.Work) []string {
 
 func (c someCode) KnownWorkers(history.TaskHub) []history.Worker { return c.workers }
 
-func (c someCode) CountInstances(_ context.Context, q cluster.CountQuery) (cluster.InstanceCounts, error) {
+func (c someCode) CountInstances(_ context.Context, q cluster.CountQuery) (api.InstanceCounts, error) {
 	groups := map[string]int64{}
 	for name, status := range c.ran {
 		switch {
@@ -88,7 +89,7 @@ func (c someCode) CountInstances(_ context.Context, q cluster.CountQuery) (clust
 			groups[""]++
 		}
 	}
-	return cluster.InstanceCounts{Groups: groups}, nil
+	return api.InstanceCounts{Groups: groups}, nil
 }
 
 func TestWhichNameAStartMeans(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/streamhttp"
@@ -60,8 +60,8 @@ func CheckDescribed(t *testing.T, r *http.Request, status int) {
 }
 
 func TestDescriptionHasTheRoutes(t *testing.T) {
-	roles := map[string]access.Need{"": public, "read": reader, "work": worker, "operate": operator, "administer": admin}
-	got, want := map[string]access.Need{}, map[string]access.Need{}
+	roles := map[string]api.Need{"": api.Everybody, "read": api.Reader, "work": api.Answerer, "operate": api.Operator, "administer": api.Admin}
+	got, want := map[string]api.Need{}, map[string]api.Need{}
 	for _, r := range routes {
 		want[r.method+" "+r.pattern] = r.needs
 	}

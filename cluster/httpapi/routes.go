@@ -5,65 +5,56 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/api"
 )
 
 // route is an operation of the API.
 type route struct {
 	method  string
 	pattern string // below the base path
-	needs   access.Need
+	needs   api.Need
 	serve   func(*Handler, context.Context, *call) (answer, error)
 }
 
-// What routes need. It is the same as for the gRPC calls.
-var (
-	public   = access.Need{Where: access.Public}
-	reader   = access.Need{Role: access.Read}
-	worker   = access.Need{Role: access.Work, Follows: true}
-	operator = access.Need{Role: access.Operate}
-	admin    = access.Need{Role: access.Administer}
-)
-
 var routes = []route{
-	{"GET", "/openapi.json", public, (*Handler).describe},
+	{"GET", "/openapi.json", api.Everybody, (*Handler).describe},
 
-	{"POST", "/orchestrators/{functionName}", operator, (*Handler).start},
-	{"POST", "/orchestrators/{functionName}/{instanceId}", operator, (*Handler).start},
-	{"POST", "/orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
-	{"POST", startOnce, operator, (*Handler).start},
-	{"POST", startOnce + "/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
+	{"POST", "/orchestrators/{functionName}", api.Operator, (*Handler).start},
+	{"POST", "/orchestrators/{functionName}/{instanceId}", api.Operator, (*Handler).start},
+	{"POST", "/orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}", api.Operator, (*Handler).startAndRaise},
+	{"POST", startOnce, api.Operator, (*Handler).start},
+	{"POST", startOnce + "/raiseEvent/{eventName}", api.Operator, (*Handler).startAndRaise},
 
-	{"GET", "/search", reader, (*Handler).search},
-	{"GET", "/instances", reader, (*Handler).listInstances},
-	{"DELETE", "/instances", admin, (*Handler).purgeMatching},
-	{"GET", "/instances/{instanceId}", reader, (*Handler).status},
-	{"DELETE", "/instances/{instanceId}", admin, (*Handler).purge},
-	{"GET", "/instances/{instanceId}/streams", reader, (*Handler).listStreams},
-	{"GET", "/instances/{instanceId}/streams/{streamName}", reader, (*Handler).readStream},
-	{"POST", "/instances/{instanceId}/raiseEvent/{eventName}", operator, (*Handler).raise},
-	{"POST", "/instances/{instanceId}/terminate", operator, (*Handler).terminate},
-	{"POST", "/instances/{instanceId}/suspend", operator, (*Handler).suspend},
-	{"POST", "/instances/{instanceId}/resume", operator, (*Handler).resume},
-	{"POST", "/instances/{instanceId}/rewind", operator, (*Handler).rewind},
-	{"GET", "/instances/{instanceId}/rewind", reader, (*Handler).previewRewind},
-	{"POST", "/instances/{instanceId}/restart", operator, (*Handler).restart},
+	{"GET", "/search", api.Reader, (*Handler).search},
+	{"GET", "/instances", api.Reader, (*Handler).listInstances},
+	{"DELETE", "/instances", api.Admin, (*Handler).purgeMatching},
+	{"GET", "/instances/{instanceId}", api.Reader, (*Handler).status},
+	{"DELETE", "/instances/{instanceId}", api.Admin, (*Handler).purge},
+	{"GET", "/instances/{instanceId}/streams", api.Reader, (*Handler).listStreams},
+	{"GET", "/instances/{instanceId}/streams/{streamName}", api.Reader, (*Handler).readStream},
+	{"POST", "/instances/{instanceId}/raiseEvent/{eventName}", api.Operator, (*Handler).raise},
+	{"POST", "/instances/{instanceId}/terminate", api.Operator, (*Handler).terminate},
+	{"POST", "/instances/{instanceId}/suspend", api.Operator, (*Handler).suspend},
+	{"POST", "/instances/{instanceId}/resume", api.Operator, (*Handler).resume},
+	{"POST", "/instances/{instanceId}/rewind", api.Operator, (*Handler).rewind},
+	{"GET", "/instances/{instanceId}/rewind", api.Reader, (*Handler).previewRewind},
+	{"POST", "/instances/{instanceId}/restart", api.Operator, (*Handler).restart},
 
-	{"POST", "/activities/heartbeat", worker, (*Handler).heartbeat},
-	{"POST", "/activities/streams", worker, (*Handler).writeStream},
+	{"POST", "/activities/heartbeat", api.Answerer, (*Handler).heartbeat},
+	{"POST", "/activities/streams", api.Answerer, (*Handler).writeStream},
 
-	{"GET", "/entities", reader, (*Handler).listEntities},
-	{"GET", "/entities/{entityName}", reader, (*Handler).listEntities},
-	{"GET", "/entities/{entityName}/{entityKey}", reader, (*Handler).entity},
-	{"POST", "/entities/{entityName}/{entityKey}", operator, (*Handler).signal},
-	{"DELETE", "/entities/{entityName}/{entityKey}", operator, (*Handler).deleteEntity},
+	{"GET", "/entities", api.Reader, (*Handler).listEntities},
+	{"GET", "/entities/{entityName}", api.Reader, (*Handler).listEntities},
+	{"GET", "/entities/{entityName}/{entityKey}", api.Reader, (*Handler).entity},
+	{"POST", "/entities/{entityName}/{entityKey}", api.Operator, (*Handler).signal},
+	{"DELETE", "/entities/{entityName}/{entityKey}", api.Operator, (*Handler).deleteEntity},
 
-	{"GET", "/unhandled", reader, (*Handler).listUnhandled},
-	{"DELETE", "/unhandled", operator, (*Handler).dismissUnhandled},
+	{"GET", "/unhandled", api.Reader, (*Handler).listUnhandled},
+	{"DELETE", "/unhandled", api.Operator, (*Handler).dismissUnhandled},
 
-	{"POST", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
-	{"DELETE", "/releases/{release}/withdrawal", operator, (*Handler).withdraw},
-	{"POST", "/releases/{release}/move", operator, (*Handler).moveRuns},
+	{"POST", "/releases/{release}/withdrawal", api.Operator, (*Handler).withdraw},
+	{"DELETE", "/releases/{release}/withdrawal", api.Operator, (*Handler).withdraw},
+	{"POST", "/releases/{release}/move", api.Operator, (*Handler).moveRuns},
 }
 
 // belowBase returns what follows the base path in a path.

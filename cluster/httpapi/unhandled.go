@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/internal/parse"
@@ -14,7 +14,7 @@ import (
 )
 
 func (h *Handler) listUnhandled(ctx context.Context, c *call) (answer, error) {
-	q := cluster.UnhandledQuery{Hub: c.ref.Hub, Filter: c.query.unhandledFilter(), Token: c.continuation()}
+	q := manage.UnhandledQuery{Hub: c.ref.Hub, Filter: c.query.unhandledFilter(), Token: c.continuation()}
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
@@ -31,7 +31,7 @@ func (h *Handler) dismissUnhandled(ctx context.Context, c *call) (answer, error)
 	// If a misspelled filter were ignored, it would delete too much.
 	c.query.only("instanceId", "kind", "until", "taskHub", "connection", "code")
 	c.query.notEmpty("kind", "taskHub")
-	q := cluster.UnhandledQuery{Hub: c.ref.Hub, Filter: c.query.unhandledFilter()}
+	q := manage.UnhandledQuery{Hub: c.ref.Hub, Filter: c.query.unhandledFilter()}
 	switch {
 	case c.query.err != nil:
 		return answer{}, c.query.err

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
@@ -79,7 +80,7 @@ type runCalls interface {
 	// Instances returns a page of a list, newest first.
 	Instances(ctx context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error)
 	// EndedInstances returns a page of a list, in the order in which orchestrations ended.
-	EndedInstances(ctx context.Context, q cluster.EndedQuery) (cluster.EndedList, error)
+	EndedInstances(ctx context.Context, q manage.EndedQuery) (manage.EndedList, error)
 	// CountRefusal counts a call that the server has refused under load.
 	CountRefusal(history.TaskHub, error)
 }
@@ -91,7 +92,7 @@ type repairCalls interface {
 	// Restart returns when the start of the new instance is committed.
 	Restart(ctx context.Context, req cluster.RestartRequest) (leader.StartAnswer, error)
 	// StartJob starts a job, and returns how many orchestrations match now.
-	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
+	StartJob(ctx context.Context, r manage.JobRequest) (matched int64, err error)
 	// Job describes a job of a task hub.
 	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error)
 }
@@ -105,7 +106,7 @@ type hubCalls interface {
 // adminCalls are what the server needs of [cluster.Admin].
 type adminCalls interface {
 	// Describe returns what the node knows about the cluster.
-	Describe(ctx context.Context) (cluster.Description, error)
+	Describe(ctx context.Context) (api.Cluster, error)
 	// Changes returns the newest news as soon as its number is higher than seen.
 	Changes(ctx context.Context, seen uint64) (cluster.News, error)
 	// Strained reports whether the cluster is close to overload. It does not wait.

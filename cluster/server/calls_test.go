@@ -22,10 +22,10 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -62,7 +62,7 @@ func withStream(t *testing.T, test func(*testing.T, streaming)) {
 		l := bufconn.Listen(1 << 20)
 		s.accessFile, s.auditFile, s.listener = accessFile, auditFile, l
 		s.server, _ = dialAt(t, &fake{
-			describe: func() (cluster.Description, error) { return cluster.Description{}, nil },
+			describe: func() (api.Cluster, error) { return api.Cluster{}, nil },
 			raise:    func(leader.RaiseRequest) error { return nil },
 			execute: func(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
 				call := heldCall{ctx, req, make(chan error), make(chan leader.Instance)}

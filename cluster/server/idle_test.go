@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/workerconn"
@@ -49,7 +50,7 @@ func (idle) Streams(context.Context, leader.StreamsRequest) ([]history.StreamInf
 func (idle) CallEntity(context.Context, leader.CallRequest) (history.OperationResult, error) {
 	return history.OperationResult{}, errIdle
 }
-func (idle) StartJob(context.Context, cluster.JobRequest) (int64, error) { return 0, errIdle }
+func (idle) StartJob(context.Context, manage.JobRequest) (int64, error) { return 0, errIdle }
 func (idle) Job(context.Context, history.TaskHub, history.InstanceID) (api.Job, error) {
 	return api.Job{}, errIdle
 }

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 	"github.com/reprise-run/reprise/internal/memory"
 )
@@ -63,7 +63,7 @@ func kindOf(method string) intake.Kind {
 
 // within does a unary call if the node has memory for it.
 func (s *Server) within(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
-	if permissions[method] == public { // a node that fails its health check would be killed
+	if permissions[method] == api.Everybody { // a node that fails its health check would be killed
 		return handler(ctx, req)
 	}
 	taken, err := intake.Call(&s.memory, kindOf(method), sizeOf(req))
@@ -72,7 +72,7 @@ func (s *Server) within(ctx context.Context, method string, req any, handler grp
 	}
 	defer s.memory.Calls.Give(taken)
 	answer, err := handler(ctx, req)
-	if err == nil && permissions[method].Role == access.Read {
+	if err == nil && permissions[method].Role == api.RoleRead {
 		if err := s.maySend(ctx, answer); err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
 )
@@ -55,7 +56,7 @@ func (s *taskHubService) ListInstanceIds(ctx context.Context, m *durabletask.Lis
 	if err != nil {
 		return nil, err
 	}
-	list, err := s.backend.EndedInstances(ctx, cluster.EndedQuery{
+	list, err := s.backend.EndedInstances(ctx, manage.EndedQuery{
 		Hub: hub, Status: statusesOf(ctx, m.GetRuntimeStatus()), Limit: int(m.GetPageSize()), Cursor: m.GetLastInstanceKey().GetValue(),
 		Completed: history.Period{From: wire.Bound(m.GetCompletedTimeFrom()), To: wire.Bound(m.GetCompletedTimeTo())},
 	})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -24,7 +25,7 @@ import (
 type listFake struct {
 	asking sync.Mutex // for tests that make calls in parallel
 	list   cluster.InstancesQuery
-	ended  cluster.EndedQuery
+	ended  manage.EndedQuery
 }
 
 func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error) {
@@ -35,11 +36,11 @@ func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (clust
 	return cluster.InstancesList{Instances: []*leader.Instance{&in}, Cursor: "next"}, nil
 }
 
-func (f *listFake) EndedInstances(_ context.Context, q cluster.EndedQuery) (cluster.EndedList, error) {
+func (f *listFake) EndedInstances(_ context.Context, q manage.EndedQuery) (manage.EndedList, error) {
 	f.asking.Lock()
 	defer f.asking.Unlock()
 	f.ended = q
-	return cluster.EndedList{Instances: []leader.EndedInstance{{ID: "a"}, {ID: "b"}}, Cursor: "next"}, nil
+	return manage.EndedList{Instances: []leader.EndedInstance{{ID: "a"}, {ID: "b"}}, Cursor: "next"}, nil
 }
 
 // TestQueryInstances: the calls of the Durable Task protocol are lists with a filter.
@@ -64,7 +65,7 @@ func TestQueryInstances(t *testing.T) {
 	ids, err := c.ListInstanceIds(t.Context(), &durabletask.ListInstanceIdsRequest{
 		RuntimeStatus: failed, CompletedTimeFrom: timestamppb.New(from), CompletedTimeTo: timestamppb.New(to), PageSize: 2, LastInstanceKey: wrapperspb.String(""),
 	})
-	ended := cluster.EndedQuery{Hub: "default", Status: []history.Status{history.Failed}, Completed: history.Period{From: from, To: to}, Limit: 2}
+	ended := manage.EndedQuery{Hub: "default", Status: []history.Status{history.Failed}, Completed: history.Period{From: from, To: to}, Limit: 2}
 	if err != nil || !reflect.DeepEqual(b.ended, ended) {
 		t.Errorf("asked %+v, want %+v; %v", b.ended, ended, err)
 	}
@@ -80,8 +81,8 @@ func (upgradedLists) Instances(context.Context, cluster.InstancesQuery) (cluster
 	return cluster.InstancesList{Incomplete: true}, nil
 }
 
-func (upgradedLists) EndedInstances(context.Context, cluster.EndedQuery) (cluster.EndedList, error) {
-	return cluster.EndedList{Incomplete: true}, nil
+func (upgradedLists) EndedInstances(context.Context, manage.EndedQuery) (manage.EndedList, error) {
+	return manage.EndedList{Incomplete: true}, nil
 }
 
 func TestIncompleteListsAreRefused(t *testing.T) {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -56,15 +55,15 @@ func (m *member) ClusterID() string { return m.id }
 
 // newMember returns a node of a cluster whose nodes listen at the addresses. The first one leads.
 func newMember(id string, addresses ...string) *member {
-	d := cluster.Description{ID: id, Partitions: []cluster.PartitionDescription{
+	d := api.Cluster{ID: id, Partitions: []api.Partition{
 		{ID: 1, Leader: addresses[0], Slots: []api.SlotRange{{First: 0, Last: history.Slots - 1}}},
 	}}
 	for _, a := range addresses {
-		d.Nodes = append(d.Nodes, cluster.NodeDescription{Name: a, APIAddress: a, State: cluster.NodeAlive})
+		d.Nodes = append(d.Nodes, api.Node{Name: a, APIAddress: a, State: api.NodeAlive})
 	}
 	m := &member{id: id}
 	m.fake = &fake{
-		describe: func() (cluster.Description, error) { return d, nil },
+		describe: func() (api.Cluster, error) { return d, nil },
 		raise:    func(leader.RaiseRequest) error { m.raised.Add(1); return nil },
 	}
 	return m

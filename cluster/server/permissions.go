@@ -15,115 +15,105 @@ import (
 	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
-// What calls need. The task hub of a call is in its metadata, except that a call about an attempt of
-// an activity has it in its token.
+// What the calls of a backup need.
 var (
-	public     = access.Need{Where: access.Public}
-	anyCaller  = access.Need{Where: access.Somewhere}
-	reader     = access.Need{Role: access.Read}
-	worker     = access.Need{Role: access.Work}
-	operator   = access.Need{Role: access.Operate}
-	admin      = access.Need{Role: access.Administer}
-	readsNodes = access.Need{Role: access.Read, Where: access.Somewhere}
-	adminOfAll = access.Need{Role: access.Administer, Where: access.Everywhere}
-	backsUp    = access.Need{Role: access.Backup, Where: access.Everywhere}
-
-	answers     = access.Need{Role: access.Work, Follows: true}
-	readsBackup = access.Need{Role: access.Backup, Where: access.Everywhere, Follows: true}
+	backsUp     = api.Need{Role: api.RoleBackup, Where: api.Everywhere}
+	readsBackup = api.Need{Role: api.RoleBackup, Where: api.Everywhere, Follows: true}
 )
 
 // permissions has a row for each method; a test checks that. Without a row, only those who may do
-// everything could call the method.
-var permissions = withOperations(func(op *api.Operation) api.Need { return op.Need }, map[string]access.Need{
-	healthgrpc.Health_Check_FullMethodName: public,
-	healthgrpc.Health_List_FullMethodName:  public,
-	healthgrpc.Health_Watch_FullMethodName: public,
+// everything could call the method. The task hub of a call is in its metadata, except that a call about an
+// attempt of an activity has it in its token.
+var permissions = withOperations(func(op *api.Operation) api.Need { return op.Need }, map[string]api.Need{
+	healthgrpc.Health_Check_FullMethodName: api.Everybody,
+	healthgrpc.Health_List_FullMethodName:  api.Everybody,
+	healthgrpc.Health_Watch_FullMethodName: api.Everybody,
 
-	reprisev1.SignInService_ListIssuers_FullMethodName: public,
+	reprisev1.SignInService_ListIssuers_FullMethodName: api.Everybody,
 
-	reflectionMethod:      anyCaller,
-	alphaReflectionMethod: anyCaller,
+	reflectionMethod:      api.AnyCaller,
+	alphaReflectionMethod: api.AnyCaller,
 
-	durabletask.TaskHubSidecarService_Hello_FullMethodName:                     anyCaller,
-	durabletask.TaskHubSidecarService_StartInstance_FullMethodName:             operator,
-	durabletask.TaskHubSidecarService_GetInstance_FullMethodName:               reader,
-	durabletask.TaskHubSidecarService_WaitForInstanceStart_FullMethodName:      reader,
-	durabletask.TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName: reader,
-	durabletask.TaskHubSidecarService_RaiseEvent_FullMethodName:                operator,
-	durabletask.TaskHubSidecarService_TerminateInstance_FullMethodName:         operator,
-	durabletask.TaskHubSidecarService_SuspendInstance_FullMethodName:           operator,
-	durabletask.TaskHubSidecarService_ResumeInstance_FullMethodName:            operator,
-	durabletask.TaskHubSidecarService_RewindInstance_FullMethodName:            operator,
-	durabletask.TaskHubSidecarService_RestartInstance_FullMethodName:           operator,
-	durabletask.TaskHubSidecarService_QueryInstances_FullMethodName:            reader,
-	durabletask.TaskHubSidecarService_ListInstanceIds_FullMethodName:           reader,
-	durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName:            admin,
-	durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName:     reader,
-	durabletask.TaskHubSidecarService_SignalEntity_FullMethodName:              operator,
-	durabletask.TaskHubSidecarService_GetEntity_FullMethodName:                 reader,
-	durabletask.TaskHubSidecarService_QueryEntities_FullMethodName:             reader,
-	durabletask.TaskHubSidecarService_CleanEntityStorage_FullMethodName:        operator,
+	durabletask.TaskHubSidecarService_Hello_FullMethodName:                     api.AnyCaller,
+	durabletask.TaskHubSidecarService_StartInstance_FullMethodName:             api.Operator,
+	durabletask.TaskHubSidecarService_GetInstance_FullMethodName:               api.Reader,
+	durabletask.TaskHubSidecarService_WaitForInstanceStart_FullMethodName:      api.Reader,
+	durabletask.TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName: api.Reader,
+	durabletask.TaskHubSidecarService_RaiseEvent_FullMethodName:                api.Operator,
+	durabletask.TaskHubSidecarService_TerminateInstance_FullMethodName:         api.Operator,
+	durabletask.TaskHubSidecarService_SuspendInstance_FullMethodName:           api.Operator,
+	durabletask.TaskHubSidecarService_ResumeInstance_FullMethodName:            api.Operator,
+	durabletask.TaskHubSidecarService_RewindInstance_FullMethodName:            api.Operator,
+	durabletask.TaskHubSidecarService_RestartInstance_FullMethodName:           api.Operator,
+	durabletask.TaskHubSidecarService_QueryInstances_FullMethodName:            api.Reader,
+	durabletask.TaskHubSidecarService_ListInstanceIds_FullMethodName:           api.Reader,
+	durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName:            api.Admin,
+	durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName:     api.Reader,
+	durabletask.TaskHubSidecarService_SignalEntity_FullMethodName:              api.Operator,
+	durabletask.TaskHubSidecarService_GetEntity_FullMethodName:                 api.Reader,
+	durabletask.TaskHubSidecarService_QueryEntities_FullMethodName:             api.Reader,
+	durabletask.TaskHubSidecarService_CleanEntityStorage_FullMethodName:        api.Operator,
 
-	durabletask.TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName: operator,
-	durabletask.TaskHubSidecarService_CreateTaskHub_FullMethodName:                         admin,
-	durabletask.TaskHubSidecarService_DeleteTaskHub_FullMethodName:                         admin,
+	durabletask.TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName: api.Operator,
+	durabletask.TaskHubSidecarService_CreateTaskHub_FullMethodName:                         api.Admin,
+	durabletask.TaskHubSidecarService_DeleteTaskHub_FullMethodName:                         api.Admin,
 
-	durabletask.TaskHubSidecarService_GetWorkItems_FullMethodName:                    worker,
-	durabletask.TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName:        answers,
-	durabletask.TaskHubSidecarService_CompleteActivityTask_FullMethodName:            answers,
-	durabletask.TaskHubSidecarService_CompleteEntityTask_FullMethodName:              answers,
-	durabletask.TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName: answers,
-	durabletask.TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName:     answers,
-	durabletask.TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName:       answers,
+	durabletask.TaskHubSidecarService_GetWorkItems_FullMethodName:                    api.Worker,
+	durabletask.TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName:        api.Answerer,
+	durabletask.TaskHubSidecarService_CompleteActivityTask_FullMethodName:            api.Answerer,
+	durabletask.TaskHubSidecarService_CompleteEntityTask_FullMethodName:              api.Answerer,
+	durabletask.TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName: api.Answerer,
+	durabletask.TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName:     api.Answerer,
+	durabletask.TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName:       api.Answerer,
 
-	reprisev1.OrchestrationService_ExecuteInstance_FullMethodName: operator,
-	reprisev1.OrchestrationService_QueryInstance_FullMethodName:   reader,
-	reprisev1.OrchestrationService_UpdateInstance_FullMethodName:  operator,
-	reprisev1.OrchestrationService_WatchInstance_FullMethodName:   reader,
-	reprisev1.CancelService_CancelInstance_FullMethodName:         operator,
+	reprisev1.OrchestrationService_ExecuteInstance_FullMethodName: api.Operator,
+	reprisev1.OrchestrationService_QueryInstance_FullMethodName:   api.Reader,
+	reprisev1.OrchestrationService_UpdateInstance_FullMethodName:  api.Operator,
+	reprisev1.OrchestrationService_WatchInstance_FullMethodName:   api.Reader,
+	reprisev1.CancelService_CancelInstance_FullMethodName:         api.Operator,
 
-	reprisev1.QueuedStartService_StartQueued_FullMethodName:   operator,
-	reprisev1.QueuedStartService_ExecuteQueued_FullMethodName: operator,
+	reprisev1.QueuedStartService_StartQueued_FullMethodName:   api.Operator,
+	reprisev1.QueuedStartService_ExecuteQueued_FullMethodName: api.Operator,
 
-	reprisev1.WhyService_Why_FullMethodName:             reader,
-	reprisev1.ListService_ListInstances_FullMethodName:  reader,
-	reprisev1.ListService_CountInstances_FullMethodName: reader,
+	reprisev1.WhyService_Why_FullMethodName:             api.Reader,
+	reprisev1.ListService_ListInstances_FullMethodName:  api.Reader,
+	reprisev1.ListService_CountInstances_FullMethodName: api.Reader,
 
-	reprisev1.WorkerService_Work_FullMethodName: worker,
+	reprisev1.WorkerService_Work_FullMethodName: api.Worker,
 
-	reprisev1.ActivityService_CompleteActivity_FullMethodName:    worker,
-	reprisev1.ActivityService_FailActivity_FullMethodName:        worker,
-	reprisev1.ActivityService_HeartbeatActivity_FullMethodName:   answers,
-	reprisev1.ActivityService_WriteActivityStream_FullMethodName: answers,
+	reprisev1.ActivityService_CompleteActivity_FullMethodName:    api.Worker,
+	reprisev1.ActivityService_FailActivity_FullMethodName:        api.Worker,
+	reprisev1.ActivityService_HeartbeatActivity_FullMethodName:   api.Answerer,
+	reprisev1.ActivityService_WriteActivityStream_FullMethodName: api.Answerer,
 
-	reprisev1.EntityService_CallEntity_FullMethodName: operator,
+	reprisev1.EntityService_CallEntity_FullMethodName: api.Operator,
 
-	reprisev1.CallService_StreamCalls_FullMethodName: anyCaller, // each call on it is checked, too
+	reprisev1.CallService_StreamCalls_FullMethodName: api.AnyCaller, // each call on it is checked, too
 
-	reprisev1.RepriseService_GetRoutes_FullMethodName:         anyCaller,
-	reprisev1.RepriseService_GetInstanceDetail_FullMethodName: reader,
-	reprisev1.RepriseService_StreamHistory_FullMethodName:     reader,
-	reprisev1.CreateService_CreateCluster_FullMethodName:      adminOfAll,
-	reprisev1.RepriseService_DescribeCluster_FullMethodName:   readsNodes,
-	reprisev1.NewsService_WatchChanges_FullMethodName:         readsNodes,
-	reprisev1.RepriseService_SafeToStop_FullMethodName:        readsNodes,
-	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    adminOfAll,
+	reprisev1.RepriseService_GetRoutes_FullMethodName:         api.AnyCaller,
+	reprisev1.RepriseService_GetInstanceDetail_FullMethodName: api.Reader,
+	reprisev1.RepriseService_StreamHistory_FullMethodName:     api.Reader,
+	reprisev1.CreateService_CreateCluster_FullMethodName:      api.AdminOfAll,
+	reprisev1.RepriseService_DescribeCluster_FullMethodName:   api.ReaderOfAny,
+	reprisev1.NewsService_WatchChanges_FullMethodName:         api.ReaderOfAny,
+	reprisev1.RepriseService_SafeToStop_FullMethodName:        api.ReaderOfAny,
+	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    api.AdminOfAll,
 
-	reprisev1.ScheduleService_CreateSchedule_FullMethodName: operator,
-	reprisev1.ScheduleService_GetSchedule_FullMethodName:    reader,
-	reprisev1.ScheduleService_ListSchedules_FullMethodName:  reader,
+	reprisev1.ScheduleService_CreateSchedule_FullMethodName: api.Operator,
+	reprisev1.ScheduleService_GetSchedule_FullMethodName:    api.Reader,
+	reprisev1.ScheduleService_ListSchedules_FullMethodName:  api.Reader,
 
-	reprisev1.QueueService_DeclareQueue_FullMethodName: worker, // its code can do the same by starting a child
+	reprisev1.QueueService_DeclareQueue_FullMethodName: api.Worker, // its code can do the same by starting a child
 
-	reprisev1.StreamService_ReadStream_FullMethodName:  reader,
-	reprisev1.StreamService_ListStreams_FullMethodName: reader,
+	reprisev1.StreamService_ReadStream_FullMethodName:  api.Reader,
+	reprisev1.StreamService_ListStreams_FullMethodName: api.Reader,
 
-	reprisev1.ReceiptService_StartWithReceipt_FullMethodName:  operator,
-	reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName:  operator,
-	reprisev1.ReceiptService_SignalWithReceipt_FullMethodName: operator,
+	reprisev1.ReceiptService_StartWithReceipt_FullMethodName:  api.Operator,
+	reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName:  api.Operator,
+	reprisev1.ReceiptService_SignalWithReceipt_FullMethodName: api.Operator,
 
-	reprisev1.MessageService_SendMessage_FullMethodName: operator,
-	reprisev1.MessageService_SendUpdate_FullMethodName:  operator,
+	reprisev1.MessageService_SendMessage_FullMethodName: api.Operator,
+	reprisev1.MessageService_SendUpdate_FullMethodName:  api.Operator,
 
 	reprisev1.BackupService_BeginBackup_FullMethodName: backsUp,
 	reprisev1.BackupService_ReadBackup_FullMethodName:  readsBackup,
@@ -137,19 +127,19 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	}
 	need, ok := permissions[method]
 	if !ok {
-		need = adminOfAll
+		need = api.AdminOfAll
 	}
 	if r, ok := req.(*operationRequest); ok {
 		need = r.op.NeedFor(r.value)
 	}
 	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
-		need = answers
+		need = api.Answerer
 	}
 	c := access.Call{Method: method, Needs: need, Long: waits[method], Credentials: s.credentialsOf(ctx)}
 	if c.Long {
 		c.About = subjectOf(req, nil)
 	}
-	if c.Needs.Where != access.InHub {
+	if c.Needs.Where != api.InHub {
 		c.TaskHub = changedHub(req)
 		return c
 	}
@@ -160,7 +150,7 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 		hub = token.Hub
 	}
 	if err != nil { // the service refuses it, and says why
-		c.Needs.Where = access.Somewhere
+		c.Needs.Where = api.Somewhere
 	}
 	c.TaskHub = string(hub)
 	return c
@@ -206,7 +196,7 @@ func changedHub(req any) string {
 
 // subjectOf returns what a call is about, for the audit log. The node may have made the ID of a new
 // instance, which is then in the answer.
-func subjectOf(req, answer any) (about access.Subject) {
+func subjectOf(req, answer any) (about api.Subject) {
 	if r, ok := req.(*operationRequest); ok && r.err == nil {
 		a, _ := answer.(operationAnswer)
 		return api.Audited(r.value, a.value)

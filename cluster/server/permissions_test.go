@@ -225,7 +225,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	stale := func() error { return leader.ErrStale }
 	s, dial := secured(t, ours, control, &fake{
 		complete: func(leader.CompleteRequest) error { return stale() }, beat: func(leader.HeartbeatRequest) error { return stale() },
-		describe:   func() (cluster.Description, error) { return cluster.Description{}, nil },
+		describe:   func() (api.Cluster, error) { return api.Cluster{}, nil },
 		entityFake: entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
 		others:     others{idle{}},
 	})
@@ -333,12 +333,12 @@ func controlWithFiles(t *testing.T, file, audit string, moreLines ...string) (*a
 // Whoever may purge an instance may purge many, and nobody else.
 func TestPurgingJobNeedsAdministrator(t *testing.T) {
 	s := &Server{access: &access.Control{}}
-	for action, role := range map[history.Action]access.Role{history.Cancel: access.Operate, history.Purge: access.Administer} {
+	for action, role := range map[history.Action]api.Role{history.Cancel: api.RoleOperate, history.Purge: api.RoleAdminister} {
 		job := api.JobParams{Change: history.Change{Action: action}}
 		if c := s.callOf(t.Context(), api.StartJob.GRPCMethod(), &operationRequest{op: api.StartJob.Operation, value: job}); c.Needs.Role != role {
 			t.Errorf("a job to %s needs %v, want %v", action, c.Needs.Role, role)
 		}
-		if need := api.PreviewJob.NeedFor(api.JobPreviewParams{JobParams: job}); need != reader {
+		if need := api.PreviewJob.NeedFor(api.JobPreviewParams{JobParams: job}); need != api.Reader {
 			t.Errorf("its dry run needs %+v", need)
 		}
 	}
@@ -348,7 +348,7 @@ func TestPurgingJobNeedsAdministrator(t *testing.T) {
 func TestSubjectOfJob(t *testing.T) {
 	req := &operationRequest{value: api.JobParams{Filter: history.Filter{Name: "o"}, Change: history.Change{Action: history.Purge}}}
 	for id, answer := range map[string]any{"j1": operationAnswer{value: api.StartedJob{ID: "j1"}}, "": nil} {
-		if got, want := subjectOf(req, answer), (access.Subject{Job: id, Change: `{"action":"purge","filter":{"name":"o"}}`}); got != want {
+		if got, want := subjectOf(req, answer), (api.Subject{Job: id, Change: `{"action":"purge","filter":{"name":"o"}}`}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -22,10 +22,10 @@ import (
 type oneJob struct {
 	idle
 	view    api.Job
-	started cluster.JobRequest
+	started manage.JobRequest
 }
 
-func (b *oneJob) StartJob(_ context.Context, r cluster.JobRequest) (int64, error) {
+func (b *oneJob) StartJob(_ context.Context, r manage.JobRequest) (int64, error) {
 	b.started = r
 	return 3, nil
 }

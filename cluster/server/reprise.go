@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/wire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -37,7 +37,7 @@ func (s *repriseService) GetRoutes(ctx context.Context, _ *reprisev1.GetRoutesRe
 	m := &reprisev1.GetRoutesResponse{ClusterId: s.backend.ClusterID()}
 	address := map[string]string{}
 	for _, n := range d.Nodes {
-		if n.State != cluster.NodeAlive || n.APIAddress == "" {
+		if n.State != api.NodeAlive || n.APIAddress == "" {
 			continue
 		}
 		address[n.Name] = n.APIAddress

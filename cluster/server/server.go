@@ -256,7 +256,7 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 		call.Long = true
 		_, trailer, err := s.do(stream.Context(), log, call, nil, func(ctx context.Context) (any, error) {
 			in := streamWith{stream, ctx, read}
-			if permissions[info.FullMethod] == public {
+			if permissions[info.FullMethod] == api.Everybody {
 				in.read = s.readPublic(in.read)
 			}
 			if info.FullMethod == reflectionMethod || info.FullMethod == alphaReflectionMethod {

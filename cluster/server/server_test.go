@@ -51,7 +51,7 @@ type fake struct {
 	status    func(leader.StatusRequest) (leader.Instance, error)
 	wait      func(context.Context, leader.WaitRequest) (leader.Instance, error)
 	history   func(leader.HistoryRequest) (leader.HistoryPage, error)
-	describe  func() (cluster.Description, error)
+	describe  func() (api.Cluster, error)
 	entityFake
 	listFake
 	newsFake
@@ -84,7 +84,7 @@ func (f *fake) Wait(ctx context.Context, r leader.WaitRequest) (leader.Instance,
 func (f *fake) History(_ context.Context, r leader.HistoryRequest) (leader.HistoryPage, error) {
 	return f.history(r)
 }
-func (f *fake) Describe(context.Context) (cluster.Description, error) { return f.describe() }
+func (f *fake) Describe(context.Context) (api.Cluster, error) { return f.describe() }
 
 // dial serves the backend in memory and returns the server and a connection.
 func dial(t *testing.T, b Backend) (*Server, *grpc.ClientConn) {
@@ -471,10 +471,10 @@ func TestHistoryStream(t *testing.T) {
 }
 
 func TestRoutes(t *testing.T) {
-	_, conn := dial(t, &fake{describe: func() (cluster.Description, error) {
-		return cluster.Description{
-			Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, APIAddress: "a:1"}, {Name: "n2", State: cluster.NodeDead, APIAddress: "a:2"}},
-			Partitions: []cluster.PartitionDescription{
+	_, conn := dial(t, &fake{describe: func() (api.Cluster, error) {
+		return api.Cluster{
+			Nodes: []api.Node{{Name: "n1", State: api.NodeAlive, APIAddress: "a:1"}, {Name: "n2", State: api.NodeDead, APIAddress: "a:2"}},
+			Partitions: []api.Partition{
 				{ID: 0, Leader: "n1"},
 				{ID: 1, Leader: "n1", Slots: []api.SlotRange{{First: 0, Last: 9}}},
 				{ID: 2, Leader: "n2", Slots: []api.SlotRange{{First: 10, Last: 4095}}},

@@ -3,8 +3,8 @@ package server
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/reprisev1"
-	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/intake"
 )
 
@@ -25,6 +25,6 @@ func (s *shedder) do(ctx context.Context, method string, handle func(context.Con
 // dispensable reports whether the caller can do without a call. A change may be what ends an overload, and
 // the news tells when it has ended.
 func dispensable(ctx context.Context, method string) bool {
-	return permissions[method].Role == access.Read && method != reprisev1.NewsService_WatchChanges_FullMethodName &&
+	return permissions[method].Role == api.RoleRead && method != reprisev1.NewsService_WatchChanges_FullMethodName &&
 		first(ctx, intake.DispensableKey) != ""
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 )
@@ -56,7 +57,7 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 				return nil, err
 			}
 			read = refusingInvalid(read)
-			if permissions[method] == public {
+			if permissions[method] == api.Everybody {
 				return handle(service, ctx, d.readPublic(read), i)
 			}
 			reader := &requestReader{doorman: d, ctx: ctx, method: method, fallback: read}
@@ -70,11 +71,11 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 // meet refuses a call if nobody knows its caller.
 func (d doorman) meet(ctx context.Context, method string) error {
-	if permissions[method] == public || d.access.Knows(d.credentialsOf(ctx)) {
+	if permissions[method] == api.Everybody || d.access.Knows(d.credentialsOf(ctx)) {
 		return nil
 	}
 	call := d.callOf(ctx, method, nil)
-	call.Needs.Role, call.Needs.Where, call.Long = anyCaller.Role, anyCaller.Where, false // the interceptor checks the rest, when it has the request
+	call.Needs.Role, call.Needs.Where, call.Long = api.AnyCaller.Role, api.AnyCaller.Where, false // the interceptor checks the rest, when it has the request
 	_, trailer, err := d.do(ctx, d.log, call, nil, func(context.Context) (any, error) { return nil, nil })
 	if err != nil {
 		d.metrics.around(method, func() error { return err })

@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/stores"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/rowpage"
 )
 
@@ -29,7 +30,7 @@ type backupBackend struct{}
 
 func (backupBackend) BeginBackup(context.Context) (cluster.Cut, error) {
 	return cluster.Cut{Number: 1, Cluster: "c", FormatLevel: 2, Partitions: []cluster.CutPartition{
-		{ID: 1, Slots: []cluster.SlotRange{{First: 0, Last: history.Slots - 1}}, Node: "n1", Epoch: 3},
+		{ID: 1, Slots: []layout.SlotRange{{First: 0, Last: history.Slots - 1}}, Node: "n1", Epoch: 3},
 	}}, nil
 }
 

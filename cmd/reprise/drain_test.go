@@ -36,12 +36,12 @@ func (b *drainBackend) Operations() api.Handlers {
 	return h
 }
 
-func (b *drainBackend) Describe(context.Context) (cluster.Description, error) {
-	return cluster.Description{Layout: 2, Nodes: []cluster.NodeDescription{
-		{Name: "idle", State: cluster.NodeAlive, Drained: true},
-		{Name: "busy", State: cluster.NodeAlive, Drained: true, DrainWaitsFor: []string{"busy leads group 1"}},
-		{Name: "killed", State: cluster.NodeDead, Drained: true},
-		{Name: "undone", State: cluster.NodeAlive},
+func (b *drainBackend) Describe(context.Context) (api.Cluster, error) {
+	return api.Cluster{Layout: 2, Nodes: []api.Node{
+		{Name: "idle", State: api.NodeAlive, Drained: true},
+		{Name: "busy", State: api.NodeAlive, Drained: true, DrainWaitsFor: []string{"busy leads group 1"}},
+		{Name: "killed", State: api.NodeDead, Drained: true},
+		{Name: "undone", State: api.NodeAlive},
 	}}, nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 )
@@ -20,14 +19,14 @@ type hubBackend struct {
 	gone   bool // everything was deleted
 }
 
-func (b *hubBackend) hub(name history.TaskHub) cluster.TaskHub {
+func (b *hubBackend) hub(name history.TaskHub) api.TaskHub {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, own := b.own[name]
 	if !own {
 		s = b.others
 	}
-	hub := cluster.TaskHub{Name: name, Own: own, Settings: s}
+	hub := api.TaskHub{Name: name, Own: own, Settings: s}
 	if !b.gone {
 		hub.Open, hub.Ended, hub.Bytes = 3, 4, 5_600_000
 	}

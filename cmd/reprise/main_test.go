@@ -148,11 +148,11 @@ func (*backend) Streams(context.Context, leader.StreamsRequest) ([]history.Strea
 	return nil, nil
 }
 
-func (b *backend) Describe(context.Context) (cluster.Description, error) {
-	return cluster.Description{
-		ID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
-		Partitions: []cluster.PartitionDescription{{ID: 1, Leader: "n1", Slots: []api.SlotRange{{First: 0, Last: 4095}},
-			Replicas: []cluster.ReplicaDescription{{Node: "n1", Voter: true, Applied: 77, Reachable: true}}}},
+func (b *backend) Describe(context.Context) (api.Cluster, error) {
+	return api.Cluster{
+		ID: "c", Self: "n1", FormatLevel: cluster.FormatLevel, Nodes: []api.Node{{Name: "n1", State: api.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},
+		Partitions: []api.Partition{{ID: 1, Leader: "n1", Slots: []api.SlotRange{{First: 0, Last: 4095}},
+			Replicas: []api.Replica{{Node: "n1", Voter: true, Applied: 77, Reachable: true}}}},
 	}, nil
 }
 

@@ -50,8 +50,8 @@ func (b leveled) Operations() api.Handlers {
 	return bindDescription(b.backend.Operations(), b.Describe)
 }
 
-func (b leveled) Describe(context.Context) (cluster.Description, error) {
-	d := cluster.Description{FormatLevel: b.level}
+func (b leveled) Describe(context.Context) (api.Cluster, error) {
+	d := api.Cluster{FormatLevel: b.level}
 	if b.level < cluster.FormatLevel {
 		d.NextFormatLevel = cluster.FormatLevel
 	}

@@ -9,25 +9,25 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 )
 
-func stopCost(q api.StopQuery) (cluster.StopCost, error) {
+func stopCost(q api.StopQuery) (api.StopCost, error) {
 	switch {
 	case q.Zone != "":
-		return cluster.StopCost{Partitions: []string{"group 1 needs zone " + q.Zone}}, nil
+		return api.StopCost{Partitions: []string{"group 1 needs zone " + q.Zone}}, nil
 	case len(q.Nodes) != 1:
-		return cluster.StopCost{Partitions: []string{"group 1 needs " + strings.Join(q.Nodes, "+")}}, nil
+		return api.StopCost{Partitions: []string{"group 1 needs " + strings.Join(q.Nodes, "+")}}, nil
 	}
 	node := q.Nodes[0]
 	switch node {
 	case "n1":
-		return cluster.StopCost{}, nil
+		return api.StopCost{}, nil
 	case "n2":
-		return cluster.StopCost{Code: []string{"only n2 can run the activity a"}}, nil
+		return api.StopCost{Code: []string{"only n2 can run the activity a"}}, nil
 	case "n4":
-		return cluster.StopCost{Activities: []string{"mail runs again"}, AtMostOnce: []string{"charge fails"}}, nil
+		return api.StopCost{Activities: []string{"mail runs again"}, AtMostOnce: []string{"charge fails"}}, nil
 	case "n3":
-		return cluster.StopCost{Partitions: []string{"group 1 has no majority", "group 2 has none, too"}}, nil
+		return api.StopCost{Partitions: []string{"group 1 has no majority", "group 2 has none, too"}}, nil
 	}
-	return cluster.StopCost{}, fmt.Errorf("%w: %q", cluster.ErrNoNode, node)
+	return api.StopCost{}, fmt.Errorf("%w: %q", cluster.ErrNoNode, node)
 }
 
 func TestSafeToStop(t *testing.T) {

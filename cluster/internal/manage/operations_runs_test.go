@@ -29,7 +29,7 @@ func admitted(t *testing.T, role string) context.Context {
 		t.Fatal(err)
 	}
 	ctx, admission, err := control.Admit(t.Context(), access.Call{Needs: api.Reader, TaskHub: "shop", Credentials: access.Credentials{Token: token}})
-	t.Cleanup(func() { admission.End("ok", access.Subject{}) })
+	t.Cleanup(func() { admission.End("ok", api.Subject{}) })
 	if err != nil {
 		t.Fatal(err)
 	}

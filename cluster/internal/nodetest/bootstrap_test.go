@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -82,7 +83,7 @@ func (w *testCluster) bootstrapUntil(reached func(a, b, c local.Record) bool) {
 func (w *testCluster) oneCluster() {
 	w.t.Helper()
 	w.ready()
-	d := w.eventually(w.nodes["a"], "every group has three voters", func(d cluster.Description) bool {
+	d := w.eventually(w.nodes["a"], "every group has three voters", func(d api.Cluster) bool {
 		for _, p := range d.Partitions {
 			voters := 0
 			for _, r := range p.Replicas {
@@ -149,7 +150,7 @@ func TestRestartOfProposerWhileAnotherIsGone(t *testing.T) {
 		w.crash("a")
 		w.start("d", 0)
 		w.start("a", 3)
-		w.eventually(w.nodes["a"], "the layout has the new node", func(d cluster.Description) bool { return len(d.Nodes) == 4 })
+		w.eventually(w.nodes["a"], "the layout has the new node", func(d api.Cluster) bool { return len(d.Nodes) == 4 })
 	})
 }
 
@@ -285,7 +286,7 @@ func TestJoinersDoNotDisturbBootstrap(t *testing.T) {
 					w.start(name, expect)
 				}
 				w.ready()
-				w.eventually(w.nodes["a"], "all nodes belong to the cluster", func(d cluster.Description) bool { return len(d.Nodes) == expect+2 })
+				w.eventually(w.nodes["a"], "all nodes belong to the cluster", func(d api.Cluster) bool { return len(d.Nodes) == expect+2 })
 			})
 		})
 	}

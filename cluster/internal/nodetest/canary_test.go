@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -205,7 +205,7 @@ func TestABrokenCanaryStopsItself(t *testing.T) {
 				if v1, v2 := uses["v1"], uses["v2"]; v1.Failed != 0 || v1.Needed == "" || v2.Needed != "" || name == "fails" && v2.Failed != int64(tried) {
 					t.Errorf("the releases are %+v", uses)
 				}
-				if err := s.liveNode().SetCanary(s.within(time.Minute), "default", history.Canary{}); !errors.Is(err, cluster.ErrHubRefused) {
+				if err := s.liveNode().SetCanary(s.within(time.Minute), "default", history.Canary{}); !errors.Is(err, manage.ErrHubRefused) {
 					t.Errorf("the end of a stopped canary with workers: %v", err)
 				}
 			})

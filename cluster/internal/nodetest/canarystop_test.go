@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -88,7 +88,7 @@ func TestABrokenNewOrchestratorStopsTheCanary(t *testing.T) {
 		end := func() error { return s.nodes["n2"].SetCanary(s.within(time.Minute), "default", history.Canary{}) }
 		bad.moveTo(nil)
 		time.Sleep(70 * time.Second) // the canary stays away
-		if err := end(); !errors.Is(err, cluster.ErrHubRefused) {
+		if err := end(); !errors.Is(err, manage.ErrHubRefused) {
 			t.Errorf("the end of a canary whose worker was lost: %v", err)
 		}
 		bad.moveTo(s.nodes["n2"])

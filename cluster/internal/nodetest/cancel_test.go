@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -74,7 +74,7 @@ func TestCancelThroughACrash(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		w.eventually(w.nodes["a"], "the activities run", func(cluster.Description) bool {
+		w.eventually(w.nodes["a"], "the activities run", func(api.Cluster) bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return w.runs["linger"] >= count

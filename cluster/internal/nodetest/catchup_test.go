@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -33,16 +34,16 @@ func TestReplacedNodeShowsItsProgress(t *testing.T) {
 		w.crash("n3")
 		delete(w.disks, "n3")
 		w.start("n3", 0)
-		w.eventually(w.nodes["n1"], "n3 gets a snapshot", func(d cluster.Description) bool {
-			return !everyGroup(func(p cluster.PartitionDescription) bool {
-				return !slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaDescription) bool { return r.Node == "n3" && r.CatchUp.Stage == "snapshot" })
+		w.eventually(w.nodes["n1"], "n3 gets a snapshot", func(d api.Cluster) bool {
+			return !everyGroup(func(p api.Partition) bool {
+				return !slices.ContainsFunc(p.Replicas, func(r api.Replica) bool { return r.Node == "n3" && r.CatchUp.Stage == "snapshot" })
 			})(d)
 		})
 		if m := "reprise_raft_followers_behind"; gathered(t, w.nodes["n1"])[m]+gathered(t, w.nodes["n2"])[m] == 0 {
 			t.Errorf("%s is 0", m)
 		}
-		w.eventually(w.nodes["n1"], "all replicas vote", everyGroup(func(p cluster.PartitionDescription) bool {
-			return len(p.Replicas) == 3 && !slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaDescription) bool {
+		w.eventually(w.nodes["n1"], "all replicas vote", everyGroup(func(p api.Partition) bool {
+			return len(p.Replicas) == 3 && !slices.ContainsFunc(p.Replicas, func(r api.Replica) bool {
 				return !r.Voter || !r.Reachable || r.CatchUp.Stage != ""
 			})
 		}))
@@ -77,15 +78,15 @@ func duringCopy(t *testing.T, test func(w *theatre, sender, other string, fsyncD
 		w.crash("c")
 		delete(w.disks, "c")
 		w.start("c", 0)
-		d := w.eventually(w.nodes["a"], "the copy is under way", func(d cluster.Description) bool {
-			return slices.ContainsFunc(d.Partitions[1].Replicas, func(r cluster.ReplicaDescription) bool { return r.CatchUp.TimeLeft > 0 })
+		d := w.eventually(w.nodes["a"], "the copy is under way", func(d api.Cluster) bool {
+			return slices.ContainsFunc(d.Partitions[1].Replicas, func(r api.Replica) bool { return r.CatchUp.TimeLeft > 0 })
 		})
 		sender := d.Partitions[1].Leader
 		other := map[string]string{"a": "b", "b": "a"}[sender]
 		test(&theatre{testCluster: w, ports: map[string]theatrePort{}}, sender, other, delays[sender])
 		time.Sleep(time.Minute) // a new snapshot takes almost as long as eventually waits
-		w.eventually(w.nodes[other], "c votes", everyGroup(func(p cluster.PartitionDescription) bool {
-			return slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaDescription) bool { return r.Node == "c" && r.Voter && r.Reachable })
+		w.eventually(w.nodes[other], "c votes", everyGroup(func(p api.Partition) bool {
+			return slices.ContainsFunc(p.Replicas, func(r api.Replica) bool { return r.Node == "c" && r.Voter && r.Reachable })
 		}))
 	})
 }

@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // leads returns how many partitions each node leads, without the system group.
-func leads(d cluster.Description) map[string]int {
+func leads(d api.Cluster) map[string]int {
 	count := make(map[string]int)
 	for _, p := range d.Partitions {
 		if p.ID != layout.SystemGroup {
@@ -33,7 +33,7 @@ func TestWrongClockLeadsNothing(t *testing.T) {
 		w.ready()
 		w.eventually(w.nodes["b"], "leaders are spread", spreadAsPreferred)
 		w.setClock("a", time.Hour)
-		w.eventually(w.nodes["b"], "a leads nothing", func(d cluster.Description) bool { return leads(d)["a"] == 0 && leads(d)[""] == 0 })
+		w.eventually(w.nodes["b"], "a leads nothing", func(d api.Cluster) bool { return leads(d)["a"] == 0 && leads(d)[""] == 0 })
 		for range 60 {
 			time.Sleep(time.Second)
 			if d, err := w.nodes["b"].Describe(t.Context()); err != nil || leads(d)["a"] > 0 {

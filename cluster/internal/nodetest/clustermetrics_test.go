@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -37,7 +38,7 @@ func TestLastBackupSurvivesNodes(t *testing.T) {
 		}
 		w.everyNodeSays(metric, 0)
 
-		var d cluster.Description
+		var d api.Cluster
 		for name, n := range w.nodes { // one of them leads the system group
 			time.Sleep(time.Second) // so that the times differ
 			before := time.Now()
@@ -67,7 +68,7 @@ func TestLastBackupIsRecorded(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		a := w.start("a", 1)
 		w.ready()
-		d := w.eventually(a, "the system group has a leader", func(d cluster.Description) bool { return d.Partitions[0].Leader != "" })
+		d := w.eventually(a, "the system group has a leader", func(d api.Cluster) bool { return d.Partitions[0].Leader != "" })
 		if err := a.RecordBackup(w.within(time.Minute), d.ID); err != nil {
 			t.Fatal(err)
 		}

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // create asks a node for a cluster, which must then exist.
-func create(w *testCluster, by string, nodes int) cluster.Creation {
+func create(w *testCluster, by string, nodes int) api.Creation {
 	w.t.Helper()
 	c, err := w.nodes[by].CreateCluster(w.within(time.Minute), nodes)
 	if err != nil {
@@ -62,7 +62,7 @@ func TestCreateOnRequest(t *testing.T) {
 		haveNoCluster(w) // the request has ended
 		first := create(w, "c", 3)
 		haveCluster(w, first.ClusterID)
-		if again := create(w, "a", 5); !first.Created || again != (cluster.Creation{ClusterID: first.ClusterID}) {
+		if again := create(w, "a", 5); !first.Created || again != (api.Creation{ClusterID: first.ClusterID}) {
 			t.Errorf("first %+v, then %+v", first, again)
 		}
 
@@ -77,7 +77,7 @@ func TestCreateOnRequest(t *testing.T) {
 		w.start("b", 0)
 		createsNone(w, "a", 3, "sees 2 of 3 nodes")
 		w.start("c", 0)
-		if again := create(w, "a", 3); again != (cluster.Creation{ClusterID: first.ClusterID}) {
+		if again := create(w, "a", 3); again != (api.Creation{ClusterID: first.ClusterID}) {
 			t.Errorf("first %+v, then %+v", first, again)
 		}
 	})
@@ -89,7 +89,7 @@ func TestCreateAtOnce(t *testing.T) {
 		nodes := []*testNode{w.start("a", 0), w.start("b", 0), w.start("c", 0)}
 		haveNoCluster(w)
 		var wg sync.WaitGroup
-		results, ctx := make([]cluster.Creation, len(nodes)), w.within(time.Minute)
+		results, ctx := make([]api.Creation, len(nodes)), w.within(time.Minute)
 		for i, n := range nodes {
 			wg.Go(func() {
 				var err error

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -40,7 +40,7 @@ func TestCutLink(t *testing.T) {
 			}
 		}
 		// Only c reaches all replicas.
-		before := w.eventually(w.nodes["c"], "c leads everything, and no replica is left behind", func(d cluster.Description) bool {
+		before := w.eventually(w.nodes["c"], "c leads everything, and no replica is left behind", func(d api.Cluster) bool {
 			for _, p := range d.Partitions {
 				if p.Leader != "c" || len(p.Replicas) != 3 {
 					return false

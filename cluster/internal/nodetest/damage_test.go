@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -149,7 +150,7 @@ func healAll(w *testCluster, names ...string) (recovered int) {
 		}
 	}
 	w.ready()
-	w.eventually(w.nodes["a"], "all three vote again", func(d cluster.Description) bool { return allVote(d, 3) })
+	w.eventually(w.nodes["a"], "all three vote again", func(d api.Cluster) bool { return allVote(d, 3) })
 	return recovered
 }
 
@@ -251,7 +252,7 @@ func TestRestoredDisk(t *testing.T) {
 		w.crash("c")
 		w.disks["c"] = old
 		c := w.start("c", 0)
-		w.eventually(c, "all replicas of the old disk are replaced and vote", func(d cluster.Description) bool {
+		w.eventually(c, "all replicas of the old disk are replaced and vote", func(d api.Cluster) bool {
 			for g, group := range c.groups() {
 				if group.Server() == before[g].Server() && g != 0 {
 					return false
@@ -288,7 +289,7 @@ func TestLateDrop(t *testing.T) {
 			t.Fatal(err)
 		}
 		drop := local.ReplicaRequest{Cluster: d.ID, Group: g, Server: id, After: group.Stats().LastIndex}
-		w.eventually(leads, "it votes again", func(d cluster.Description) bool { return allVote(d, 3) })
+		w.eventually(leads, "it votes again", func(d api.Cluster) bool { return allVote(d, 3) })
 		if _, err := local.MethodDrop.Call(t.Context(), leads.RPC, follower.self, drop); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 )
 
@@ -20,7 +21,7 @@ import (
 func (w *testCluster) spoilState(name string) string {
 	w.t.Helper()
 	// A majority needs no third node, so this one may have applied nothing yet, and then has no table.
-	w.eventually(w.nodes[name], name+" has applied all entries", everyGroup(func(p cluster.PartitionDescription) bool {
+	w.eventually(w.nodes[name], name+" has applied all entries", everyGroup(func(p api.Partition) bool {
 		var own, newest uint64
 		for _, r := range p.Replicas {
 			newest = max(newest, r.Applied)
@@ -54,14 +55,14 @@ func TestDamagedFileIsShown(t *testing.T) {
 		a, b, _ := w.start("a", 3), w.start("b", 3), w.start("c", 3)
 		w.ready()
 		w.run(a, a, startOf("chain", "before", 2))
-		w.eventually(a, "b leads", func(d cluster.Description) bool {
-			return slices.ContainsFunc(d.Partitions, func(p cluster.PartitionDescription) bool { return p.Leader == "b" })
+		w.eventually(a, "b leads", func(d api.Cluster) bool {
+			return slices.ContainsFunc(d.Partitions, func(p api.Partition) bool { return p.Leader == "b" })
 		})
 		path := w.spoilState("b")
 		check := func(when string, wantStatus int) {
 			t.Helper()
 			time.Sleep(15 * time.Second) // simulated, so that the nodes can react to the damage
-			d := w.eventually(a, "others lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == "a" || p.Leader == "c" }))
+			d := w.eventually(a, "others lead", everyGroup(func(p api.Partition) bool { return p.Leader == "a" || p.Leader == "c" }))
 			if n := d.Nodes[1]; !slices.Equal(n.DamagedFiles, []string{path}) || !strings.Contains(fmt.Sprint(n.Problems), step) || gathered(t, b)["reprise_damaged_files"] != 1 {
 				t.Errorf("%s: %+v", when, n)
 			}
@@ -95,11 +96,11 @@ func TestDamagedNodeStandsIn(t *testing.T) {
 			w.spoilState(name)
 		}
 		time.Sleep(15 * time.Second) // simulated, so that the nodes can react to the damage
-		last := w.eventually(a, "it has a leader", func(d cluster.Description) bool { return d.Partitions[4].Leader != "" }).Partitions[4]
+		last := w.eventually(a, "it has a leader", func(d api.Cluster) bool { return d.Partitions[4].Leader != "" }).Partitions[4]
 		for range 5 {
 			w.nodes[last.Leader].Replicas.Leading.Failed(last.ID, errors.New("a read has failed"))
 		}
-		w.eventually(a, "another node leads", func(d cluster.Description) bool {
+		w.eventually(a, "another node leads", func(d api.Cluster) bool {
 			return d.Partitions[4].Leader != "" && d.Partitions[4].Leader != last.Leader
 		})
 	})

@@ -11,14 +11,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func nodeIn(d cluster.Description, name string) cluster.NodeDescription {
-	return d.Nodes[slices.IndexFunc(d.Nodes, func(n cluster.NodeDescription) bool { return n.Name == name })]
+func nodeIn(d api.Cluster, name string) api.Node {
+	return d.Nodes[slices.IndexFunc(d.Nodes, func(n api.Node) bool { return n.Name == name })]
 }
 
 // drain drains a node by way of another, and waits until the drain waits for exactly these reasons.
@@ -32,8 +33,8 @@ func (w *testCluster) drain(by, node string, waitsFor ...string) {
 
 func (w *testCluster) drainWaits(by, node string, waitsFor ...string) {
 	w.t.Helper()
-	w.eventually(w.nodes[by], fmt.Sprintf("the drain of %s waits for %q", node, waitsFor), func(d cluster.Description) bool {
-		n, led := nodeIn(d, node), everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader != "" })
+	w.eventually(w.nodes[by], fmt.Sprintf("the drain of %s waits for %q", node, waitsFor), func(d api.Cluster) bool {
+		n, led := nodeIn(d, node), everyGroup(func(p api.Partition) bool { return p.Leader != "" })
 		return n.Drained && slices.Equal(n.DrainWaitsFor, waitsFor) && led(d)
 	})
 }
@@ -202,7 +203,7 @@ func TestDrainedNodesLeadIfNoOtherCan(t *testing.T) {
 		w.run(b, b, startOf("count", "entities only", "k"))
 		ref := w.launch(b, startOf("chain", "with an activity", 1))
 		waitsForDrained(w, "c", ref, "b")
-		w.eventually(b, "a drain says why it cannot end", func(d cluster.Description) bool {
+		w.eventually(b, "a drain says why it cannot end", func(d api.Cluster) bool {
 			return strings.Contains(fmt.Sprint(nodeIn(d, "b").DrainWaitsFor, nodeIn(d, "c").DrainWaitsFor), "drained or down")
 		})
 		w.start("a", 3)
@@ -218,7 +219,7 @@ func TestDrainOfTheOnlyVoter(t *testing.T) {
 		w.start("b", 2)
 		w.ready()
 		w.drain("b", "a")
-		w.eventually(w.nodes["b"], "only b votes", everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(w.nodes["b"], "only b votes", everyGroup(func(p api.Partition) bool {
 			return len(p.Replicas) == 2 && !p.Replicas[0].Voter
 		}))
 		w.crash("a")
@@ -284,7 +285,7 @@ func TestDrainSeenByALoneNode(t *testing.T) {
 		w.drain("a", "c")
 		w.crash("b")
 		w.crash("c")
-		w.eventually(w.nodes["a"], "a says that it cannot tell", func(d cluster.Description) bool {
+		w.eventually(w.nodes["a"], "a says that it cannot tell", func(d api.Cluster) bool {
 			return strings.Contains(fmt.Sprint(nodeIn(d, "c").DrainWaitsFor), "a cannot tell whether c is down")
 		})
 		w.start("b", 3)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -27,7 +27,7 @@ func callOfAccount(n int, by string) leader.CallRequest {
 // failedSignals returns the first page.
 func (w *testCluster) failedSignals(by *testNode) []history.FailedSignal {
 	w.t.Helper()
-	list, err := by.FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: "default"})
+	list, err := by.FailedSignals(w.within(time.Minute), manage.FailedSignalsQuery{Hub: "default"})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
 		}
 
 		// What is dismissed stays so when its leader dies, and nothing else goes.
-		query := cluster.UnhandledQuery{Hub: "default", Filter: history.UnhandledFilter{ID: accountOf(1).ID()}}
+		query := manage.UnhandledQuery{Hub: "default", Filter: history.UnhandledFilter{ID: accountOf(1).ID()}}
 		list, err := by.Unhandled(w.within(time.Minute), query)
 		if err != nil || len(list.Signals) != each {
 			t.Fatalf("%d are listed for one account: %v", len(list.Signals), err)
@@ -84,7 +84,7 @@ func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
 		}
 		w.start("c", 3)
 		w.crash("a")
-		if list, err = w.nodes["c"].Unhandled(w.within(time.Minute), cluster.UnhandledQuery{Hub: "default"}); err != nil || len(list.Signals) != (accounts-1)*each {
+		if list, err = w.nodes["c"].Unhandled(w.within(time.Minute), manage.UnhandledQuery{Hub: "default"}); err != nil || len(list.Signals) != (accounts-1)*each {
 			t.Errorf("%d are left, want %d: %v", len(list.Signals), (accounts-1)*each, err)
 		}
 	})

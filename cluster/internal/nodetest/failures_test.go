@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -98,7 +99,7 @@ func TestFailuresOfAllPartitions(t *testing.T) {
 		fixed = true
 		w.mu.Unlock()
 		time.Sleep(time.Second) // of the bubble's time: the job changes instances that were created before it
-		_, err = w.nodes["a"].StartJob(w.within(time.Minute), cluster.JobRequest{
+		_, err = w.nodes["a"].StartJob(w.within(time.Minute), manage.JobRequest{
 			ID: "again", Execution: "x-again", Hub: "default", Filter: boxes, Change: history.Change{Action: history.Rewind, Reason: "boxes have come"},
 			Identity: leader.RequestIdentity{ID: "again", Sent: time.Now()},
 		})

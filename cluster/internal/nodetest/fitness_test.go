@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -70,7 +71,7 @@ func TestFailingLeaderGivesWay(t *testing.T) {
 		if count["a"] > 30 {
 			t.Errorf("the broken node has led %d times in a quarter of an hour", count["a"])
 		}
-		d := w.eventually(w.nodes["b"], "others lead", func(d cluster.Description) bool { return leads(d)[""] == 0 })
+		d := w.eventually(w.nodes["b"], "others lead", func(d api.Cluster) bool { return leads(d)[""] == 0 })
 		if problems := strings.Join(d.Nodes[0].Problems, "\n"); !strings.Contains(problems, "failed to lead") || !strings.Contains(problems, "too old") {
 			t.Errorf("the status of the node says %q", problems)
 		}
@@ -134,7 +135,7 @@ func testSlowDiskLeadsNothing(t *testing.T, fsync time.Duration) {
 			defer d.fsync.Store(0)
 		}
 		count := 0
-		work := func(what string, until func(cluster.Description) bool) cluster.Description {
+		work := func(what string, until func(api.Cluster) bool) api.Cluster {
 			t.Helper()
 			for range 400 {
 				d, err := w.nodes["b"].Describe(t.Context())
@@ -146,21 +147,21 @@ func testSlowDiskLeadsNothing(t *testing.T, fsync time.Duration) {
 				time.Sleep(time.Second) // one orchestration a second, so that there is some fsync to measure
 			}
 			t.Fatalf("%s does not become true", what)
-			return cluster.Description{}
+			return api.Cluster{}
 		}
 		disks["a"].fsync.Store(int64(fsync))
-		d := work("a leads nothing", func(d cluster.Description) bool { return leads(d)["a"] == 0 && leads(d)[""] == 0 })
+		d := work("a leads nothing", func(d api.Cluster) bool { return leads(d)["a"] == 0 && leads(d)[""] == 0 })
 		if problems := strings.Join(d.Nodes[0].Problems, "\n"); !strings.Contains(problems, "disk is slow") {
 			t.Errorf("the status of the node says %q", problems)
 		}
 		end := time.Now().Add(3 * time.Minute)
-		work("three minutes pass", func(d cluster.Description) bool {
+		work("three minutes pass", func(d api.Cluster) bool {
 			if leads(d)["a"] > 0 {
 				t.Errorf("a leads with a slow disk: %v", leads(d))
 			}
 			return time.Now().After(end)
 		})
-		idle := func() cluster.Description {
+		idle := func() api.Cluster {
 			time.Sleep(2 * time.Minute) // enough to recover
 			d, err := w.nodes["b"].Describe(t.Context())
 			if err != nil {

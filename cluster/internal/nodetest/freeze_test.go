@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -76,7 +78,7 @@ func freezeBetweenSteps(w *testCluster, n *testNode, ran *ledger, release chan<-
 		w.t.Error("a backup counts as frozen while activities run")
 	}
 	close(release)
-	w.eventually(n, "the freeze completes without its caller", func(d cluster.Description) bool { return d.Frozen && !d.Freezing })
+	w.eventually(n, "the freeze completes without its caller", func(d api.Cluster) bool { return d.Frozen && !d.Freezing })
 }
 
 func refusesChanges(w *testCluster, n *testNode) {
@@ -144,7 +146,7 @@ func TestFreezeLastsUntilTheThaw(t *testing.T) {
 				if err := n.ThawCluster(w.within(time.Minute)); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := n.FreezeWaitsFor(w.within(time.Minute), 0); !errors.Is(err, cluster.ErrThawed) {
+				if _, err := n.FreezeWaitsFor(w.within(time.Minute), 0); !errors.Is(err, manage.ErrThawed) {
 					t.Errorf("a wait after the thaw: %v", err)
 				}
 				eachStepRanOnce(w, ran)

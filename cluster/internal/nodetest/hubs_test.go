@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -240,7 +241,7 @@ func TestDeleteTaskHub(t *testing.T) {
 		if _, err := a.StartInstance(t.Context(), startOf("chain", "late", 1)); !errors.Is(err, leader.ErrHubLimit) {
 			t.Errorf("a start meanwhile: %v", err)
 		}
-		if err := a.SetTaskHub(t.Context(), "default", nil); !errors.Is(err, cluster.ErrHubRefused) {
+		if err := a.SetTaskHub(t.Context(), "default", nil); !errors.Is(err, manage.ErrHubRefused) {
 			t.Errorf("new settings meanwhile: %v", err)
 		}
 		w.crash("b")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -36,8 +37,8 @@ func TestJobThroughCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // the job changes instances that were created before it
-		request := func(id string) cluster.JobRequest {
-			return cluster.JobRequest{
+		request := func(id string) manage.JobRequest {
+			return manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID("x-" + id), Hub: other.Instance.Hub,
 				Filter: history.Filter{IDPrefix: "l", Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Raise, Event: "Item", Data: history.JSONPayload("7")},
 				Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
@@ -120,7 +121,7 @@ func TestJobActions(t *testing.T) {
 		} {
 			time.Sleep(time.Second) // a job changes instances that were created before it
 			id := fmt.Sprint("job", i)
-			_, err := n.StartJob(w.within(time.Minute), cluster.JobRequest{
+			_, err := n.StartJob(w.within(time.Minute), manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID(id), Hub: hub, Filter: history.Filter{Status: []history.Status{step.of}},
 				Change: step.change, Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
 			})
@@ -158,7 +159,7 @@ func TestJobThroughLongOutage(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second) // a job changes instances that were created before it
-		r := cluster.JobRequest{
+		r := manage.JobRequest{
 			ID: "job", Execution: "x", Hub: startOf("list", "l", nil).Instance.Hub, Confirmed: true,
 			Filter: history.Filter{Status: []history.Status{history.Running}}, Change: history.Change{Action: history.Terminate},
 			Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()},
@@ -201,7 +202,7 @@ func TestJobOnFullNodes(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Second)
-		r := cluster.JobRequest{
+		r := manage.JobRequest{
 			ID: "job", Execution: "x", Hub: "default", Change: history.Change{Action: history.Terminate},
 			Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()},
 		}
@@ -229,7 +230,7 @@ func TestTaskHubOfJobs(t *testing.T) {
 		}
 		for i := range 5 {
 			id := fmt.Sprint("job", i)
-			r := cluster.JobRequest{
+			r := manage.JobRequest{
 				ID: history.InstanceID(id), Execution: history.ExecutionID("x" + id), Hub: "default", Change: history.Change{Action: history.Cancel},
 				Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
 			}
@@ -261,7 +262,7 @@ func TestJobWaitsForLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // a job changes instances that were created before it
-		r := cluster.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart}, Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()}}
+		r := manage.JobRequest{ID: "job", Execution: "x", Hub: hub, Change: history.Change{Action: history.Restart}, Identity: leader.RequestIdentity{ID: "job", Sent: time.Now()}}
 		if _, err := n.StartJob(w.within(time.Minute), r); err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -57,7 +58,7 @@ func TestTheRunsOfABadCanaryWaitForADecision(t *testing.T) {
 				switch way {
 				case "undo":
 					err := s.liveNode().WithdrawRelease(s.within(time.Minute), "default", "v2", true)
-					if !errors.Is(err, cluster.ErrHubRefused) || !strings.Contains(err.Error(), `"reprise canary v2 0"`) {
+					if !errors.Is(err, manage.ErrHubRefused) || !strings.Contains(err.Error(), `"reprise canary v2 0"`) {
 						t.Fatalf("the readmission of a release that is not the canary: %v", err)
 					}
 					s.canary("v2", 0, false)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -31,7 +31,7 @@ func TestRepeatedUpdateMovesOnFromALastTurn(t *testing.T) {
 			return tidy.Call(o, 0)
 		})
 		w.goWorker("w", "n1", r)
-		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 		n, id := w.nodes["n1"], w.idLedBy("n2", "desk")
 		w.launch(n, startOf("desk", id, "first"))
 		settleWork()

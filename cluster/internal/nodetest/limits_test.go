@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -173,7 +174,7 @@ func TestLimitWithoutTheSecondNode(t *testing.T) {
 		w.bind = bindLimited(m, reprise.ActivityLimits{AtOncePerCluster: 1})
 		b := w.start("b", 1)
 		w.start("a", 0)
-		w.eventually(b, "a follows", func(d cluster.Description) bool {
+		w.eventually(b, "a follows", func(d api.Cluster) bool {
 			return len(d.Partitions) > 0 && len(d.Partitions[0].Replicas) == 2 && votesOn("b")(d)
 		})
 		w.runJobs("b", 1, 3, func() {

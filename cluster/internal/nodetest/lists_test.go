@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -69,7 +70,7 @@ func TestListThroughATakeover(t *testing.T) {
 			t.Errorf("listed %q\nwant %q", got, want)
 		}
 
-		ends := cluster.EndedQuery{Hub: "default", Limit: 5}
+		ends := manage.EndedQuery{Hub: "default", Limit: 5}
 		got = nil
 		for {
 			list, err := node.EndedInstances(w.within(time.Minute), ends)

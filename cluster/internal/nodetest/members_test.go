@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // countVoters returns how many replicas of a partition vote, and how many of them answer.
-func countVoters(p cluster.PartitionDescription) (all, reachable int) {
+func countVoters(p api.Partition) (all, reachable int) {
 	for _, r := range p.Replicas {
 		if r.Voter {
 			all++
@@ -25,13 +26,13 @@ func countVoters(p cluster.PartitionDescription) (all, reachable int) {
 	return all, reachable
 }
 
-func isLed(p cluster.PartitionDescription) bool { return p.Leader != "" }
+func isLed(p api.Partition) bool { return p.Leader != "" }
 
 // votesOn reports whether exactly these nodes vote in every group, and all of them answer.
-func votesOn(names ...string) func(cluster.Description) bool {
-	return everyGroup(func(p cluster.PartitionDescription) bool {
+func votesOn(names ...string) func(api.Cluster) bool {
+	return everyGroup(func(p api.Partition) bool {
 		for _, name := range names {
-			if !slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaDescription) bool { return r.Voter && r.Node == name }) {
+			if !slices.ContainsFunc(p.Replicas, func(r api.Replica) bool { return r.Voter && r.Node == name }) {
 				return false
 			}
 		}
@@ -45,8 +46,8 @@ func votesOn(names ...string) func(cluster.Description) bool {
 func TestSecondNodeFollows(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		a, b := w.start("a", 1), w.start("b", 0)
-		w.eventually(a, "b follows in every group", func(d cluster.Description) bool {
-			return votesOn("a")(d) && everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(a, "b follows in every group", func(d api.Cluster) bool {
+			return votesOn("a")(d) && everyGroup(func(p api.Partition) bool {
 				return len(p.Replicas) == 2 && p.Replicas[1].Applied == p.Replicas[0].Applied
 			})(d)
 		})
@@ -105,7 +106,7 @@ func TestReplacementUnderANewName(t *testing.T) {
 				// The dead ones come back and get their share again.
 				w.start("b", 0)
 				w.start("c", 0)
-				w.eventually(a, "c has replicas", func(d cluster.Description) bool {
+				w.eventually(a, "c has replicas", func(d api.Cluster) bool {
 					found := false
 					for _, p := range d.Partitions {
 						all, reachable := countVoters(p)
@@ -130,7 +131,7 @@ func TestRecoverFromFollower(t *testing.T) {
 		a := w.start("a", 1)
 		w.run(a, a, startOf("chain", "x0", 2))
 		w.start("b", 0)
-		w.eventually(a, "b has everything", func(d cluster.Description) bool {
+		w.eventually(a, "b has everything", func(d api.Cluster) bool {
 			return len(d.Partitions) > 0 && len(d.Partitions[0].Replicas) == 2 && votesOn("a")(d) && level(d)
 		})
 		w.crash("a")
@@ -143,7 +144,7 @@ func TestRecoverFromFollower(t *testing.T) {
 		w.ready()
 		w.complete(b, 1)
 		w.start("a", 0)
-		w.eventually(b, "there are two replicas again", everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(b, "there are two replicas again", everyGroup(func(p api.Partition) bool {
 			all, reachable := countVoters(p)
 			return all == 1 && reachable == 1 && len(p.Replicas) == 2
 		}))

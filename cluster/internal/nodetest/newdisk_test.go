@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -36,9 +36,9 @@ func TestDiskLostTwice(t *testing.T) {
 		time.Sleep(time.Second) // until they have asked it
 		w.crash("c")
 		w.start("c", 3)
-		w.eventually(w.nodes["a"], "c has replicas with a vote again", everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(w.nodes["a"], "c has replicas with a vote again", everyGroup(func(p api.Partition) bool {
 			return p.Leader != "" && len(p.Replicas) == 3 &&
-				!slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaDescription) bool { return !r.Voter || !r.Reachable })
+				!slices.ContainsFunc(p.Replicas, func(r api.Replica) bool { return !r.Voter || !r.Reachable })
 		}))
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -33,7 +34,7 @@ func readNews(w *testCluster) *newsReader {
 	}
 	w.ready()
 	r := &newsReader{w: w, n: w.nodes["n1"]}
-	w.eventually(r.n, "the preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+	w.eventually(r.n, "the preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 	time.Sleep(10 * time.Second)
 	if !r.next(pulsePause) || len(r.last.Notices) > 0 {
 		w.t.Fatalf("first news of a healthy cluster: %+v", r.last)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -35,7 +36,7 @@ func TestThreeNodesFoundACluster(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		a, b, c := w.start("a", 3), w.start("b", 3), w.start("c", 3)
 		w.ready()
-		d := w.eventually(c, "leaders are spread", func(d cluster.Description) bool { return spreadAsPreferred(d) })
+		d := w.eventually(c, "leaders are spread", func(d api.Cluster) bool { return spreadAsPreferred(d) })
 		if len(d.Nodes) != 3 || len(d.Partitions) != 5 {
 			t.Fatalf("described: %s", route.MustJSON(d))
 		}
@@ -78,8 +79,8 @@ func TestThreeNodesFoundACluster(t *testing.T) {
 
 // spreadAsPreferred reports whether every partition is led by its preferred
 // leader.
-func spreadAsPreferred(d cluster.Description) bool {
-	return everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred })(d)
+func spreadAsPreferred(d api.Cluster) bool {
+	return everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred })(d)
 }
 
 func TestFanOutUsesAllNodes(t *testing.T) {
@@ -188,7 +189,7 @@ func TestGrowsFromOneToThree(t *testing.T) {
 		w.run(a, a, startOf("chain", "before", 3))
 		w.start("b", 0)
 		w.start("c", 0)
-		w.eventually(a, "three voters everywhere, leaders spread", func(d cluster.Description) bool {
+		w.eventually(a, "three voters everywhere, leaders spread", func(d api.Cluster) bool {
 			for _, p := range d.Partitions {
 				voters := 0
 				for _, r := range p.Replicas {
@@ -230,7 +231,7 @@ func TestWipedDiskComesBackAsANewReplica(t *testing.T) {
 		w.crash("c")
 		w.disks["c"] = vfs.NewMem()
 		w.start("c", 3)
-		w.eventually(w.nodes["a"], "c has new replicas with votes", func(d cluster.Description) bool {
+		w.eventually(w.nodes["a"], "c has new replicas with votes", func(d api.Cluster) bool {
 			for _, p := range d.Partitions {
 				found := false
 				for _, r := range p.Replicas {
@@ -247,7 +248,7 @@ func TestWipedDiskComesBackAsANewReplica(t *testing.T) {
 		})
 		// What a alone holds of a vote dies with it, and b could not lead without a. That
 		// one of the others has heard is enough.
-		w.eventually(w.nodes["b"], "b or c knows of each vote", func(cluster.Description) bool {
+		w.eventually(w.nodes["b"], "b or c knows of each vote", func(api.Cluster) bool {
 			for id, group := range w.nodes["b"].groups() {
 				if !votes(group, "c") && !votes(w.nodes["c"].groups()[id], "c") {
 					return false

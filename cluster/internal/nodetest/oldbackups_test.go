@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 )
 
@@ -52,5 +53,5 @@ func (w *testCluster) restoreOld(name string, nodes ...string) {
 		w.start(node, 0)
 	}
 	w.ready()
-	w.eventually(first, "all nodes vote and lead", func(d cluster.Description) bool { return allVote(d, len(nodes)) && spreadAsPreferred(d) })
+	w.eventually(first, "all nodes vote and lead", func(d api.Cluster) bool { return allVote(d, len(nodes)) && spreadAsPreferred(d) })
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -35,12 +35,12 @@ func (o *operator) well() {
 	if len(o.dead) > 0 {
 		time.Sleep(awayAfter) // until the others take over its replicas
 	}
-	o.eventually(o.nodes[o.alive[0]], o.story, func(d cluster.Description) bool {
+	o.eventually(o.nodes[o.alive[0]], o.story, func(d api.Cluster) bool {
 		want := 3
 		if len(d.Nodes) < 3 {
 			want = 1
 		}
-		return len(d.Nodes) >= len(o.alive) && everyGroup(func(p cluster.PartitionDescription) bool {
+		return len(d.Nodes) >= len(o.alive) && everyGroup(func(p api.Partition) bool {
 			all, reachable := countVoters(p)
 			return all == want && reachable == want && p.Leader != ""
 		})(d)

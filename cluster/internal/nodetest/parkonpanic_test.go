@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -143,7 +144,7 @@ func TestPanicParksUntilRepairOrLetFail(t *testing.T) {
 			t.Fatalf("preview: %+v, %v; %d refunds", p, err, s.refunds.Load())
 		}
 
-		_, err = n.StartJob(ctx, cluster.JobRequest{
+		_, err = n.StartJob(ctx, manage.JobRequest{
 			ID: "job", Execution: "01", Hub: history.DefaultTaskHub, Filter: history.Filter{IDPrefix: "local-1"}, Change: change, Identity: requestNow("job"),
 		})
 		if err := errors.Join(err, s.letFail(orders[0])); err != nil {

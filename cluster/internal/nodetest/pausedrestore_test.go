@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
@@ -103,7 +104,7 @@ func TestPausedRestore(t *testing.T) {
 		y := w.start("y", 0)
 		w.start("z", 0)
 		w.ready()
-		w.eventually(x, "the new nodes lead, too", func(d cluster.Description) bool { return len(d.Nodes) == 3 && spreadAsPreferred(d) })
+		w.eventually(x, "the new nodes lead, too", func(d api.Cluster) bool { return len(d.Nodes) == 3 && spreadAsPreferred(d) })
 		time.Sleep(70 * time.Second) // the retention is over
 		w.everyNodeSays("reprise_cluster_paused", 1)
 		if d, err := y.Describe(w.within(time.Minute)); err != nil || !d.Paused || d.FormatLevel < layout.OldestLevel {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -39,7 +39,7 @@ func withThreeNodes(t *testing.T, f func(*testing.T, *testCluster)) {
 		w.start("n2", 3)
 		w.start("n3", 3, "rare")
 		w.ready()
-		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 		f(t, w)
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -38,15 +39,15 @@ func (w *testCluster) inspect(name string) cluster.StoppedNode {
 }
 
 // allVote says whether every group has so many voters, all there, and a leader.
-func allVote(d cluster.Description, voters int) bool {
-	return everyGroup(func(p cluster.PartitionDescription) bool {
+func allVote(d api.Cluster, voters int) bool {
+	return everyGroup(func(p api.Partition) bool {
 		_, there := countVoters(p)
 		return there == voters && len(p.Replicas) == voters && p.Leader != ""
 	})(d)
 }
 
 // level says whether all replicas have applied the same.
-func level(d cluster.Description) bool {
+func level(d api.Cluster) bool {
 	for _, p := range d.Partitions {
 		for _, r := range p.Replicas {
 			if !r.Reachable || r.Applied != p.Replicas[0].Applied {
@@ -65,7 +66,7 @@ func (w *testCluster) written(count int) {
 	for i := range count {
 		w.run(a, b, startOf("chain", fmt.Sprint("x", i), 2))
 	}
-	w.eventually(c, "all three vote", func(d cluster.Description) bool { return allVote(d, 3) })
+	w.eventually(c, "all three vote", func(d api.Cluster) bool { return allVote(d, 3) })
 	w.eventually(c, "all three have the same", level)
 }
 
@@ -109,7 +110,7 @@ func TestRecoverGoesOnFromTheSurvivor(t *testing.T) {
 		w.complete(a, 8)
 		w.run(a, a, startOf("chain", "alone", 2))
 		b, c := w.start("b", 0), w.start("c", 0)
-		w.eventually(a, "all three vote again", func(d cluster.Description) bool { return allVote(d, 3) })
+		w.eventually(a, "all three vote again", func(d api.Cluster) bool { return allVote(d, 3) })
 		w.ready()
 		w.crash("a")
 		w.complete(b, 8)
@@ -137,7 +138,7 @@ func TestOldMajorityStops(t *testing.T) {
 		w.run(a, a, startOf("chain", "after", 2))
 		old := w.inspect("b")
 		b, c := w.start("b", 3), w.start("c", 3)
-		w.eventually(a, "all three vote again", func(d cluster.Description) bool { return allVote(d, 3) })
+		w.eventually(a, "all three vote again", func(d api.Cluster) bool { return allVote(d, 3) })
 		w.complete(b, 4)
 		w.run(c, b, startOf("chain", "by way of c", 2))
 		for _, r := range old.Replicas {
@@ -172,7 +173,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		for i := range 8 {
 			w.run(w.nodes["a"], w.nodes["d"], startOf("chain", fmt.Sprint("x", i), 2))
 		}
-		w.eventually(w.nodes["a"], "all vote", func(d cluster.Description) bool { return allVote(d, 3) && level(d) })
+		w.eventually(w.nodes["a"], "all vote", func(d api.Cluster) bool { return allVote(d, 3) && level(d) })
 		// On d there is a blank replica of each group that is elsewhere, as if a node
 		// had been asked to make it and its group had thought better of it.
 		l := w.nodes["d"].Layouts.Current()
@@ -227,7 +228,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		w.start("d", 0)
 		w.ready()
 		w.complete(w.nodes["d"], 8)
-		w.eventually(w.nodes["a"], "stray replicas are gone where a group was recovered", func(cluster.Description) bool {
+		w.eventually(w.nodes["a"], "stray replicas are gone where a group was recovered", func(api.Cluster) bool {
 			groups := w.nodes["d"].groups()
 			for _, g := range stray {
 				if recovered[g] != "" && groups[g] != nil {
@@ -238,7 +239,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		})
 		w.start("b", 0)
 		w.start("c", 0)
-		w.eventually(w.nodes["a"], "all vote again", func(d cluster.Description) bool { return allVote(d, 3) })
+		w.eventually(w.nodes["a"], "all vote again", func(d api.Cluster) bool { return allVote(d, 3) })
 		w.complete(w.nodes["b"], 8)
 		w.run(w.nodes["b"], w.nodes["c"], startOf("chain", "after", 2))
 	})

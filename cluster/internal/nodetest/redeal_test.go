@@ -18,6 +18,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
@@ -171,7 +172,7 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 		if in := w.run(n, n, startOf("audit", "audit", accounts)); string(in.Output) != fmt.Sprint(100*accounts) {
 			t.Errorf("the bank has %s", in.Output)
 		}
-		if failed, err := n.FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: "default"}); err != nil || len(failed.Signals) != 1 {
+		if failed, err := n.FailedSignals(w.within(time.Minute), manage.FailedSignalsQuery{Hub: "default"}); err != nil || len(failed.Signals) != 1 {
 			t.Errorf("the failed signals are %+v, %v", failed, err)
 		}
 		w.checkLodgers(n, lodgers)
@@ -328,7 +329,7 @@ func TestTokenOfOtherPartitionsIsRefused(t *testing.T) {
 		}
 		n = w.redeal(backup, cluster.RestoreConfig{Partitions: cluster.MaxPartitions, Resume: true})
 		_, err = n.Entities(t.Context(), rest)
-		_, other := n.FailedSignals(t.Context(), cluster.FailedSignalsQuery{Hub: "default", Token: first.Token})
+		_, other := n.FailedSignals(t.Context(), manage.FailedSignalsQuery{Hub: "default", Token: first.Token})
 		if !errors.Is(err, leader.ErrInvalid) || !errors.Is(other, leader.ErrInvalid) {
 			t.Errorf("with more partitions: %v; %v", err, other)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -105,7 +106,7 @@ func countsForRelease(w *testCluster, release string, want int64) {
 }
 
 func (w *testCluster) rewindRelease(release string) (int64, error) {
-	return w.nodes["n3"].StartJob(w.within(time.Minute), cluster.JobRequest{
+	return w.nodes["n3"].StartJob(w.within(time.Minute), manage.JobRequest{
 		ID: "repair", Execution: history.ExecutionID(strings.Repeat("a", 32)), Hub: "default", Filter: history.Filter{Release: release},
 		Change: history.Change{Action: history.Rewind}, Identity: leader.RequestIdentity{ID: "repair", Sent: time.Now()},
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 )
@@ -46,8 +47,8 @@ func TestRemoveDeadNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		w.eventually(a, "one of two votes", func(d cluster.Description) bool {
-			return len(d.Nodes) == 2 && everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(a, "one of two votes", func(d api.Cluster) bool {
+			return len(d.Nodes) == 2 && everyGroup(func(p api.Partition) bool {
 				all, _ := countVoters(p)
 				return all == 1 && len(p.Replicas) == 2
 			})(d)
@@ -69,7 +70,7 @@ func TestRemoveDeadNode(t *testing.T) {
 func TestRemoveLiveVoter(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		a, b := w.start("a", 1), w.start("b", 0)
-		w.eventually(a, "b follows", func(d cluster.Description) bool {
+		w.eventually(a, "b follows", func(d api.Cluster) bool {
 			return len(d.Partitions) > 0 && len(d.Partitions[0].Replicas) == 2 && votesOn("a")(d)
 		})
 		w.run(a, b, startOf("chain", "x", 2))
@@ -83,7 +84,7 @@ func TestRemoveLiveVoter(t *testing.T) {
 			t.Errorf("the only node: %v", err)
 		}
 		w.start("c", 0)
-		w.eventually(b, "c follows", func(d cluster.Description) bool { return len(d.Nodes) == 2 && len(d.Partitions[0].Replicas) == 2 })
+		w.eventually(b, "c follows", func(d api.Cluster) bool { return len(d.Nodes) == 2 && len(d.Partitions[0].Replicas) == 2 })
 		w.crash("c")
 		time.Sleep(10 * time.Second)
 		if err := b.RemoveNode(t.Context(), "b", true); !errors.Is(err, cluster.ErrRemovalRefused) {

@@ -13,8 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 )
 
 // replacing is a cluster of a, b and c with one completed run.
@@ -164,7 +166,7 @@ func TestReplaceWaitsForTheMajority(t *testing.T) {
 		w.order("c")
 		w.crash("b")
 		w.staysUp("c")
-		w.refuses("c", cluster.ErrReplaceRefused, "b does not answer")
+		w.refuses("c", manage.ErrReplaceRefused, "b does not answer")
 		w.crash("c")
 		w.run(w.a, w.start("c", 3), startOf("chain", "meanwhile", 2))
 		w.start("b", 3)
@@ -214,7 +216,7 @@ func TestReplaceBesideANodeThatStops(t *testing.T) {
 		w.order("c")
 		w.nodes["b"].PrepareStop(t.Context())
 		w.staysUp("c")
-		w.refuses("c", cluster.ErrReplaceRefused, "b is stopping")
+		w.refuses("c", manage.ErrReplaceRefused, "b is stopping")
 		w.crash("c")
 		w.ready()
 		if w.start("c", 3); w.keepsOldStores("c") {
@@ -291,7 +293,7 @@ func TestReplaceIsRepeatedForAFollower(t *testing.T) {
 		w := replacing{c, c.start("a", 1)}
 		w.ready()
 		w.start("c", 0)
-		w.eventually(w.a, "c follows", everyGroup(func(p cluster.PartitionDescription) bool { return len(p.Replicas) == 2 && p.Replicas[1].Applied > 0 }))
+		w.eventually(w.a, "c follows", everyGroup(func(p api.Partition) bool { return len(p.Replicas) == 2 && p.Replicas[1].Applied > 0 }))
 		w.order("c")
 		w.supervise("c")
 		w.until("c is back", func() bool { m, alive := w.a.Members.Get("c"); return alive && !m.Leaving })
@@ -336,7 +338,7 @@ func TestReplaceOfTwoNodesAtOnce(t *testing.T) {
 		for _, node := range []string{"b", "c"} {
 			go func() { errs <- w.nodes[node].ReplaceReplicas(t.Context(), node) }()
 		}
-		if first, second := <-errs, <-errs; first != nil || !errors.Is(second, cluster.ErrReplaceRefused) {
+		if first, second := <-errs, <-errs; first != nil || !errors.Is(second, manage.ErrReplaceRefused) {
 			t.Errorf("the first: %v; the second: %v", first, second)
 		}
 		if cost, err := w.a.SafeToStop(t.Context(), "a"); err != nil || len(cost.Partitions) == 0 {
@@ -350,7 +352,7 @@ func TestReplaceNeedsIntactFiles(t *testing.T) {
 		old := w.identities("c")
 		w.spoilState("c")
 		w.ready()
-		w.refuses("b", cluster.ErrReplaceRefused, "c has damaged files")
+		w.refuses("b", manage.ErrReplaceRefused, "c has damaged files")
 		w.order("c")
 		w.supervise("c")
 		w.repaired(old)
@@ -363,12 +365,12 @@ func TestReplaceKeepsTheOnlyVoter(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		w := replacing{c, c.start("a", 1)}
 		w.ready()
-		w.refuses("a", cluster.ErrReplaceRefused, "0 of 1 copies")
+		w.refuses("a", manage.ErrReplaceRefused, "0 of 1 copies")
 		w.refuses("b", cluster.ErrNoNode, "")
 		w.start("b", 0)
-		follows := everyGroup(func(p cluster.PartitionDescription) bool { return len(p.Replicas) == 2 && p.Replicas[1].Applied > 0 })
+		follows := everyGroup(func(p api.Partition) bool { return len(p.Replicas) == 2 && p.Replicas[1].Applied > 0 })
 		w.eventually(w.a, "b follows", follows)
-		w.refuses("a", cluster.ErrReplaceRefused, "0 of 1 copies")
+		w.refuses("a", manage.ErrReplaceRefused, "0 of 1 copies")
 		if _, err := w.a.DrainNode(t.Context(), "a"); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 )
 
 // recoverFrom recovers a stopped cluster from one node, and gives the others empty disks.
@@ -79,7 +80,7 @@ func TestReplaceTwoDamagedNodesByRecovery(t *testing.T) {
 		w.spoilState("c")
 		w.a = w.start("a", 3)
 		time.Sleep(15 * time.Second) // simulated, so that the nodes can react to the damage
-		w.refuses("c", cluster.ErrReplaceRefused, "b has damaged files")
+		w.refuses("c", manage.ErrReplaceRefused, "b has damaged files")
 		w.until("a has caught up", func() bool {
 			cost, err := w.a.SafeToStop(t.Context(), "c")
 			return err == nil && len(cost.Partitions) == 0

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -61,7 +62,7 @@ func (w *testCluster) restore(name string, backup cluster.RestoreSource) *testNo
 	}
 	n := w.start(name, 1)
 	w.ready()
-	d := w.eventually(n, "the layout has the addresses of the node", func(d cluster.Description) bool { return d.Nodes[0].APIAddress == name+":1" })
+	d := w.eventually(n, "the layout has the addresses of the node", func(d api.Cluster) bool { return d.Nodes[0].APIAddress == name+":1" })
 	if d.ID != restored.Cluster {
 		w.t.Errorf("the new cluster is %s, not %s", d.ID, restored.Cluster)
 	}
@@ -200,7 +201,7 @@ func TestRestore(t *testing.T) {
 		// Other nodes get replicas, and the first one dies.
 		w.start("y", 0)
 		w.start("z", 0)
-		w.eventually(x, "all groups have three voters", everyGroup(func(p cluster.PartitionDescription) bool {
+		w.eventually(x, "all groups have three voters", everyGroup(func(p api.Partition) bool {
 			voters := 0
 			for _, r := range p.Replicas {
 				if r.Voter && r.Reachable {

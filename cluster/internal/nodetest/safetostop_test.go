@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -37,7 +37,7 @@ func (w *testCluster) serving(name string) {
 // stoppable waits until a node can stop, by what any node says.
 func (w *testCluster) stoppable(by *testNode, name string) {
 	w.t.Helper()
-	var cost cluster.StopCost
+	var cost api.StopCost
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		var err error
 		if cost, err = by.SafeToStop(w.t.Context(), name); err == nil && len(cost.Reasons()) == 0 {

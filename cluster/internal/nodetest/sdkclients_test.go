@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -147,7 +148,7 @@ func TestListsWithExtremeTimes(t *testing.T) {
 		first, last := time.Time{}.Add(time.Hour), time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 		for period, want := range map[history.Period]int{{From: first, To: last}: 1, {From: time.Unix(0, 0)}: 1, {From: last, To: first}: 0} {
 			list, err := a.Instances(t.Context(), cluster.InstancesQuery{Hub: "default", Filter: history.Filter{Created: period}})
-			ended, err2 := a.EndedInstances(t.Context(), cluster.EndedQuery{Hub: "default", Completed: period})
+			ended, err2 := a.EndedInstances(t.Context(), manage.EndedQuery{Hub: "default", Completed: period})
 			if err != nil || err2 != nil || len(list.Instances) != want || len(ended.Instances) != want {
 				t.Errorf("%v: %d and %d, want %d; %v, %v", period, len(list.Instances), len(ended.Instances), want, err, err2)
 			}
@@ -163,7 +164,7 @@ func TestPurgingJobCountsChildrenOnce(t *testing.T) {
 			w.run(a, a, startOf("tree", "root-"+string(prefix), branch{Width: 2, Depth: 2}))
 			time.Sleep(time.Second) // of simulated time, so that what follows begins later
 			id := "job-" + prefix
-			_, err := a.StartJob(t.Context(), cluster.JobRequest{
+			_, err := a.StartJob(t.Context(), manage.JobRequest{
 				ID: id, Execution: history.ExecutionID(id), Hub: "default", Filter: history.Filter{IDPrefix: prefix},
 				Change: history.Change{Action: history.Purge, Recursive: true}, Identity: requestNow(string(id)),
 			})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wire"
@@ -52,7 +52,7 @@ func TestHubKeepsTheRefusedStartOfAnEntity(t *testing.T) {
 		}}
 		p.operate(p.next(), "1", start, start)
 		time.Sleep(time.Second) // of simulated time
-		kept, err := w.nodes["n2"].FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: ref.Hub, Events: true})
+		kept, err := w.nodes["n2"].FailedSignals(w.within(time.Minute), manage.FailedSignalsQuery{Hub: ref.Hub, Events: true})
 		if err != nil || len(kept.Signals) != 2 || !strings.Contains(kept.Signals[0].Failure.Message, "@box@a") {
 			t.Errorf("of two starts, these are kept: %+v, %v", kept.Signals, err)
 		}

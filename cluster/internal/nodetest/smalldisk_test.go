@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/thinfs"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -25,7 +26,7 @@ func changeAll(w *testCluster, action history.Action, status history.Status) int
 	w.t.Helper()
 	time.Sleep(time.Second) // a job changes instances that were created before it
 	a, id := w.nodes["a"], fmt.Sprint(action, "-", status)
-	_, err := a.StartJob(w.within(time.Minute), cluster.JobRequest{
+	_, err := a.StartJob(w.within(time.Minute), manage.JobRequest{
 		ID: history.InstanceID(id), Execution: history.ExecutionID(id), Hub: "default", Filter: history.Filter{Status: []history.Status{status}},
 		Change: history.Change{Action: action}, Confirmed: true, Identity: leader.RequestIdentity{ID: id, Sent: time.Now()},
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
@@ -40,7 +41,7 @@ func TestTagsThroughAnUpgrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		purge := func() (int64, error) {
-			return w.nodes["b"].StartJob(w.within(time.Minute), cluster.JobRequest{
+			return w.nodes["b"].StartJob(w.within(time.Minute), manage.JobRequest{
 				ID: "purge", Execution: "0f", Hub: "default", Filter: history.Filter{Where: where}, Change: history.Change{Action: history.Purge}, Identity: requestNow("purge"),
 			})
 		}

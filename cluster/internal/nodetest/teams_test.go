@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
@@ -68,8 +69,8 @@ func TestIsolatedTeamSeesNoNameOfAFullNode(t *testing.T) {
 		}
 		w.drain("a", "b", `b runs 2 attempts of the activity "service-0"`)
 
-		team, admission, err := a.Access().Admit(t.Context(), access.Call{Credentials: access.Credentials{Token: token}, Needs: access.Need{Where: access.Somewhere}})
-		defer admission.End("ok", access.Subject{})
+		team, admission, err := a.Access().Admit(t.Context(), access.Call{Credentials: access.Credentials{Token: token}, Needs: api.Need{Where: api.Somewhere}})
+		defer admission.End("ok", api.Subject{})
 		d, describeErr := a.Describe(team)
 		cost, costErr := a.SafeToStop(team, "b")
 		if err := errors.Join(err, describeErr, costErr); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -215,7 +216,7 @@ func TestTerminateTreesByJobThroughACrash(t *testing.T) {
 			w.found("root"+string(id), kin{Children: []kin{{ID: "c" + id, Children: kids("g" + id), Ends: true}}, Next: &kin{}})
 		}
 		w.found("other", kin{})
-		_, err := w.nodes["a"].StartJob(w.within(time.Minute), cluster.JobRequest{
+		_, err := w.nodes["a"].StartJob(w.within(time.Minute), manage.JobRequest{
 			ID: "job", Execution: "job", Hub: history.DefaultTaskHub, Filter: history.Filter{IDPrefix: "root"},
 			Change: history.Change{Action: history.Terminate, Recursive: true}, Identity: requestNow("job"),
 		})

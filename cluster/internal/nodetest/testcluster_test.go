@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/inspect"
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -342,9 +343,9 @@ func (w *testCluster) within(d time.Duration) context.Context {
 }
 
 // eventually waits until ok is true of the cluster as a node describes it.
-func (w *testCluster) eventually(n *testNode, what string, ok func(cluster.Description) bool) cluster.Description {
+func (w *testCluster) eventually(n *testNode, what string, ok func(api.Cluster) bool) api.Cluster {
 	w.t.Helper()
-	var d cluster.Description
+	var d api.Cluster
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		var err error
 		if d, err = n.Describe(w.t.Context()); err == nil && ok(d) {
@@ -367,9 +368,9 @@ func (w *testCluster) until(what string, ok func() bool) {
 
 // everyGroup returns a condition for [testCluster.eventually]: ok is true for the system group and
 // all partitions.
-func everyGroup(ok func(cluster.PartitionDescription) bool) func(cluster.Description) bool {
-	return func(d cluster.Description) bool {
-		return len(d.Partitions) > 0 && !slices.ContainsFunc(d.Partitions, func(p cluster.PartitionDescription) bool { return !ok(p) })
+func everyGroup(ok func(api.Partition) bool) func(api.Cluster) bool {
+	return func(d api.Cluster) bool {
+		return len(d.Partitions) > 0 && !slices.ContainsFunc(d.Partitions, func(p api.Partition) bool { return !ok(p) })
 	}
 }
 

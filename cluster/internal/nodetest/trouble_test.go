@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -49,7 +50,7 @@ func (s *troubledShop) fill(r *reprise.Registry, program string) *reprise.Regist
 
 func (s *troubledShop) job(id, prefix string, change history.Change) {
 	filter := history.Filter{IDPrefix: history.InstanceID(prefix), WaitsFor: "activity:" + shopCharge.Name()}
-	_, err := s.nodes["n1"].StartJob(s.within(time.Minute), cluster.JobRequest{
+	_, err := s.nodes["n1"].StartJob(s.within(time.Minute), manage.JobRequest{
 		ID: history.InstanceID(id), Execution: "01", Hub: history.DefaultTaskHub, Filter: filter, Change: change, Identity: requestNow(id),
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -52,8 +52,8 @@ func TestVersionsThroughACrash(t *testing.T) {
 		w.start("b", 3, "stepper@1.0")
 		w.start("c", 3, "stepper@2.0")
 		w.ready()
-		w.eventually(w.nodes["a"], "versions are told", func(d cluster.Description) bool {
-			return slices.ContainsFunc(d.Nodes, func(n cluster.NodeDescription) bool { return slices.Contains(n.Orchestrations, "stepper@2.0") })
+		w.eventually(w.nodes["a"], "versions are told", func(d api.Cluster) bool {
+			return slices.ContainsFunc(d.Nodes, func(n api.Node) bool { return slices.Contains(n.Orchestrations, "stepper@2.0") })
 		})
 		var all []leader.StartRequest
 		for i, version := range []string{"1.0", "2", "1", "2.0", "1.0", "2.0", "3.0"} {

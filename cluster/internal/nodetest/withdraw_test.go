@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -56,7 +56,7 @@ func TestAWithdrawnReleaseMakesRoomAtOnce(t *testing.T) {
 		bad.moveTo(nil)
 		s.pay(open...)
 		settleWork()
-		if err := set(history.Canary{Release: "v3", Percent: 10}); !errors.Is(err, cluster.ErrHubRefused) {
+		if err := set(history.Canary{Release: "v3", Percent: 10}); !errors.Is(err, manage.ErrHubRefused) {
 			t.Fatalf("the next canary after a kill: %v", err)
 		}
 		s.withdraw("v2\n", false)
@@ -65,7 +65,7 @@ func TestAWithdrawnReleaseMakesRoomAtOnce(t *testing.T) {
 		s.allComplete(10*time.Second, open...)
 		s.wantOutcome("v1 v1", open...)
 		s.canary("v3", 10, false)
-		if err := set(history.Canary{Release: "v2", Percent: 10}); !errors.Is(err, cluster.ErrHubRefused) {
+		if err := set(history.Canary{Release: "v2", Percent: 10}); !errors.Is(err, manage.ErrHubRefused) {
 			t.Errorf("a share for a withdrawn release: %v", err)
 		}
 

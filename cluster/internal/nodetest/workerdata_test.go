@@ -15,8 +15,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 	"github.com/reprise-run/reprise/history"
@@ -189,7 +190,7 @@ func TestFailureOfAnInvalidCallSurvivesItsLeader(t *testing.T) {
 			for _, n := range w.nodes {
 				n.HandOver(t.Context())
 			}
-			w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+			w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 			p = w.puppet("n1", workers.Hello{})
 			it := p.next()
 			if failureOfCall(it) == nil {
@@ -392,7 +393,7 @@ func TestInvalidActionOfAnEntityFailsItsOperation(t *testing.T) {
 				t.Errorf("%s: the entity has the state %q, and %d operations wait: %v", want, e.State, e.Backlog, err)
 			}
 			var failed []history.FailedSignal
-			for q := (cluster.FailedSignalsQuery{Hub: "default", Prefix: id}); ; {
+			for q := (manage.FailedSignalsQuery{Hub: "default", Prefix: id}); ; {
 				page, err := n.FailedSignals(t.Context(), q)
 				p.must(err)
 				if failed, q.Token = append(failed, page.Signals...), page.Token; q.Token == "" {

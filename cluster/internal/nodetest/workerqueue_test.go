@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -42,7 +43,7 @@ func withImpatientNodes(t *testing.T, f func(*testing.T, *testCluster)) {
 			w.start(name, 3)
 		}
 		w.ready()
-		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 		f(t, w)
 	})
 }

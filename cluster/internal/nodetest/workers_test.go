@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
@@ -140,7 +141,7 @@ func TestWorkerWithoutTokensGetsOneItemOfAnInstance(t *testing.T) {
 		for _, n := range w.nodes {
 			n.HandOver(t.Context())
 		}
-		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader == p.Preferred }))
+		w.eventually(w.nodes["n1"], "preferred nodes lead", everyGroup(func(p api.Partition) bool { return p.Leader == p.Preferred }))
 		p.getsNothing()
 		p.decide(withToken(old, ""), endAction(history.Completed, "old"))
 		p.decide(withToken(p.next(), ""), endAction(history.Completed, "new"))
@@ -254,7 +255,7 @@ func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 		if cost, err := w.nodes["n3"].SafeToStop(w.within(time.Minute), "n2"); err != nil || !strings.Contains(fmt.Sprint(cost), "n1 is stopping") {
 			t.Errorf("against stopping n2, too, speaks %v: %v", cost, err)
 		}
-		w.eventually(w.nodes["n3"], "n1 leads nothing", everyGroup(func(p cluster.PartitionDescription) bool { return p.Leader != "n1" }))
+		w.eventually(w.nodes["n3"], "n1 leads nothing", everyGroup(func(p api.Partition) bool { return p.Leader != "n1" }))
 		for _, it := range slow {
 			p.finish(it, "1")
 			if got := lastNew(p.next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "1" {

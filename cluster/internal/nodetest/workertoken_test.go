@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/workers"
 )
@@ -27,12 +28,12 @@ func TestWorkWaitsForAnExpiredWorker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		call := access.Call{Credentials: access.Credentials{Token: token}, Needs: access.Need{Role: access.Work}, TaskHub: "default", Long: true}
+		call := access.Call{Credentials: access.Credentials{Token: token}, Needs: api.Need{Role: api.RoleWork}, TaskHub: "default", Long: true}
 		ctx, admission, err := control.Admit(t.Context(), call)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer admission.End("", access.Subject{})
+		defer admission.End("", api.Subject{})
 		p := w.puppetIn(ctx, "n2", workers.Hello{})
 		w.submit(startOf("script", w.idLedBy("n1", "first"), 0))
 		p.decide(p.next(), taskAction(1, "foreign", ""))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -33,11 +34,11 @@ func TestAnswersThroughAnotherNodeWhenATokenExpires(t *testing.T) {
 		n1, n2 := w.start("n1", 2), w.start("n2", 2)
 		w.ready()
 		admit := func(n *testNode, token string, long bool) context.Context {
-			ctx, a, err := n.Access().Admit(t.Context(), access.Call{Credentials: access.Credentials{Token: token}, Needs: access.Need{Role: access.Work}, TaskHub: "default", Long: long})
+			ctx, a, err := n.Access().Admit(t.Context(), access.Call{Credentials: access.Credentials{Token: token}, Needs: api.Need{Role: api.RoleWork}, TaskHub: "default", Long: long})
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { a.End("", access.Subject{}) })
+			t.Cleanup(func() { a.End("", api.Subject{}) })
 			return ctx
 		}
 		stale := w.puppetIn(admit(n1, old, true), "n1", workers.Hello{})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 )
@@ -25,8 +26,8 @@ func fiveNodes(w *testCluster) {
 }
 
 // votersIn is true if each group has three replicas, which vote and answer, in so many zones.
-func votersIn(zones int) func(cluster.Description) bool {
-	return everyGroup(func(p cluster.PartitionDescription) bool {
+func votersIn(zones int) func(api.Cluster) bool {
+	return everyGroup(func(p api.Partition) bool {
 		in := make(map[string]bool)
 		for _, r := range p.Replicas {
 			if !r.Voter || !r.Reachable {
@@ -116,7 +117,7 @@ func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 		w.start("n1", 0)
 		w.start("n4", 0)
 		w.eventually(w.nodes["n3"], "three zones again", votersIn(3))
-		w.eventually(w.nodes["n3"], "both nodes serve", func(cluster.Description) bool {
+		w.eventually(w.nodes["n3"], "both nodes serve", func(api.Cluster) bool {
 			return w.nodes["n1"].Serving(t.Context()) == nil && w.nodes["n4"].Serving(t.Context()) == nil
 		})
 		w.until("the old replicas are deleted", func() bool { return len(w.nodes["n1"].groups())+len(w.nodes["n4"].groups()) == 5 })

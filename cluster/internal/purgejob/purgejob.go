@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/api"
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/internal/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/manage"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Cluster starts and describes jobs, as [cluster.Repairs] does.
 type Cluster interface {
-	StartJob(ctx context.Context, r cluster.JobRequest) (matched int64, err error)
+	StartJob(ctx context.Context, r manage.JobRequest) (matched int64, err error)
 	Job(ctx context.Context, hub history.TaskHub, id history.InstanceID) (api.Job, error)
 }
 
@@ -46,7 +46,7 @@ func Run(ctx context.Context, c Cluster, r Request) (Result, error) {
 		return Result{}, nil // only ended instances are purged
 	}
 	id := history.InstanceID(r.Identity.ID)
-	matched, err := c.StartJob(ctx, cluster.JobRequest{
+	matched, err := c.StartJob(ctx, manage.JobRequest{
 		ID: id, Execution: r.Execution, Hub: r.Hub, Filter: r.Filter, Change: history.Change{Action: history.Purge, Recursive: r.Recursive},
 		Caller: access.CallerOf(ctx).Name, Confirmed: true, Identity: r.Identity,
 	})

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
@@ -75,14 +76,14 @@ func expire(t *testing.T, idp *oidctest.Issuer, file, then string) {
 	}
 	fresh := func() string { return idp.Token(oidctest.Claims{"exp": time.Minute}) }
 	n, first := newTestNode(t), fresh()
-	call := access.Call{Credentials: access.Credentials{Token: first, Address: "old"}, Needs: access.Need{Role: access.Work}, TaskHub: "default", Long: true}
+	call := access.Call{Credentials: access.Credentials{Token: first, Address: "old"}, Needs: api.Need{Role: api.RoleWork}, TaskHub: "default", Long: true}
 	ctx, admission, err := control.Admit(t.Context(), call)
 	must(err)
-	defer admission.End("", access.Subject{})
+	defer admission.End("", api.Subject{})
 	answer := func(m *durabletask.WorkItem, token string) error {
 		call.Credentials, call.Long, call.Needs.Follows = access.Credentials{Token: token, Address: "new"}, false, true
 		ctx, admission, err := control.Admit(t.Context(), call)
-		defer admission.End("", access.Subject{})
+		defer admission.End("", api.Subject{})
 		if err != nil {
 			return err
 		}

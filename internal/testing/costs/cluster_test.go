@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
@@ -46,7 +47,7 @@ type testCluster struct {
 	listeners  map[string]*bufconn.Listener // by address
 	client     *client.Client
 	nodes      []*cluster.Node
-	partitions []cluster.PartitionDescription // without the system group
+	partitions []api.Partition // without the system group
 	tally      tally
 	lastID     int
 }
@@ -111,7 +112,7 @@ func (c *testCluster) startNode(name string, members cluster.Membership, registr
 
 // awaitLeaders waits until each partition has three voters and its preferred leader. Then no leader moves any more.
 func (c *testCluster) awaitLeaders() {
-	unsettled := func(p cluster.PartitionDescription) bool {
+	unsettled := func(p api.Partition) bool {
 		return p.Leader == "" || p.Leader != p.Preferred || len(p.Replicas) < len(names)
 	}
 	c.must(c.nodes[0].Ready(c.t.Context()))
@@ -120,7 +121,7 @@ func (c *testCluster) awaitLeaders() {
 		d, err := c.nodes[0].Admin().Describe(c.t.Context())
 		c.must(err)
 		if !slices.ContainsFunc(d.Partitions, unsettled) {
-			c.partitions = slices.DeleteFunc(d.Partitions, func(p cluster.PartitionDescription) bool { return p.ID == 0 })
+			c.partitions = slices.DeleteFunc(d.Partitions, func(p api.Partition) bool { return p.ID == 0 })
 			return
 		}
 	}
@@ -151,7 +152,7 @@ func (c *testCluster) startWorker(lag time.Duration) {
 }
 
 // newID returns an unused ID in a partition.
-func (c *testCluster) newID(p cluster.PartitionDescription) history.InstanceID {
+func (c *testCluster) newID(p api.Partition) history.InstanceID {
 	for {
 		c.lastID++
 		id := history.InstanceID(fmt.Sprintf("%032d", c.lastID)) // as long as those that a client makes

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/wholenode"
 )
@@ -89,7 +89,7 @@ func (m *nemesis) awaitDrained(victim *node) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(d.Nodes, func(n cluster.NodeDescription) bool { return n.Name == name && n.Drained }) {
+		if !slices.ContainsFunc(d.Nodes, func(n api.Node) bool { return n.Name == name && n.Drained }) {
 			return fmt.Errorf("%s does not know that it is drained", name)
 		}
 		for _, p := range d.Partitions {

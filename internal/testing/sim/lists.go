@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -184,7 +185,7 @@ func (c *client) listAll(q cluster.InstancesQuery) (found map[history.InstanceID
 
 // countBy counts orchestrations. ok is false if the cluster does not answer, or does not count all of them yet.
 func (c *client) countBy(hub history.TaskHub, f history.Filter, by history.GroupBy) (groups map[string]int64, ok bool) {
-	var counts cluster.InstanceCounts
+	var counts api.InstanceCounts
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
 		counts, err = node.CountInstances(ctx, cluster.CountQuery{Hub: hub, Filter: f, By: by})
 		return err

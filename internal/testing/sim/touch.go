@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -26,7 +27,7 @@ type manager interface {
 	RetryNow(context.Context, leader.RetryNowRequest) error
 	Resolve(context.Context, leader.ResolveRequest) error
 	Instances(context.Context, cluster.InstancesQuery) (cluster.InstancesList, error)
-	CountInstances(context.Context, cluster.CountQuery) (cluster.InstanceCounts, error)
+	CountInstances(context.Context, cluster.CountQuery) (api.InstanceCounts, error)
 }
 
 // Operations on shared IDs. Most are those that show or change who owns the ID.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/replay"
@@ -47,7 +48,7 @@ func (l *workload) checkExplanations() {
 
 // listOpen returns the open orchestrations of all task hubs.
 func (c *client) listOpen() (open []leader.InstanceRef, complete bool) {
-	var hubs []cluster.TaskHub
+	var hubs []api.TaskHub
 	err, _ := c.ask(nil, func(ctx context.Context, node caller) (err error) {
 		hubs, err = node.TaskHubs(ctx)
 		return err

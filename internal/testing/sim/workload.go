@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/layout"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -226,7 +226,7 @@ type caller interface {
 	Signal(context.Context, leader.SignalRequest) error
 	Entity(context.Context, leader.EntityStatusRequest) (leader.Entity, error)
 	Why(context.Context, leader.InstanceRef) (why.Answer, error)
-	TaskHubs(context.Context) ([]cluster.TaskHub, error)
+	TaskHubs(context.Context) ([]api.TaskHub, error)
 	ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
 	manager
 	queueManager

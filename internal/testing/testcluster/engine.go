@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/embedded"
@@ -19,7 +20,7 @@ import (
 // NodeReport is the report of a process that runs [RunNode].
 type NodeReport struct {
 	Stats   cluster.Stats
-	Cluster cluster.Description
+	Cluster api.Cluster
 }
 
 // RunNode is a role that runs a complete node with the code that bind binds. SIGTERM stops it.
@@ -207,7 +208,7 @@ func (c *Cluster) Balanced(ctx context.Context) error {
 	})
 }
 
-func settled(d cluster.Description, nodes int) bool {
+func settled(d api.Cluster, nodes int) bool {
 	if nodes == 2 {
 		nodes = 1 // one votes and leads, and the other one follows
 	}

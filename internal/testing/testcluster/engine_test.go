@@ -5,14 +5,14 @@ package testcluster
 import (
 	"testing"
 
-	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/api"
 )
 
 func TestLeadersThatWillMoveHaveNotSettled(t *testing.T) {
-	ledBy := func(leaders ...string) (d cluster.Description) {
-		voters := []cluster.ReplicaDescription{{Voter: true}, {Voter: true}, {Voter: true}}
+	ledBy := func(leaders ...string) (d api.Cluster) {
+		voters := []api.Replica{{Voter: true}, {Voter: true}, {Voter: true}}
 		for i, preferred := range []string{"n1", "n2", "n3"} {
-			d.Partitions = append(d.Partitions, cluster.PartitionDescription{ID: uint32(i + 1), Leader: leaders[i], Preferred: preferred, Replicas: voters})
+			d.Partitions = append(d.Partitions, api.Partition{ID: uint32(i + 1), Leader: leaders[i], Preferred: preferred, Replicas: voters})
 		}
 		return d
 	}
